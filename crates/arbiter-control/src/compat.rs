@@ -12,3 +12,8 @@ pub(crate) const fn records_detours(state: &ClusterState) -> bool {
 pub(crate) const fn records_per_entry(state: &ClusterState) -> usize {
     if state.has(Feature::BatchedBookkeeping) { BATCH_LIMIT } else { 1 }
 }
+
+/// Older nodes could not read the record of a claim.
+pub(crate) const fn records_claims(state: &ClusterState) -> bool {
+    state.has(Feature::Claims)
+}

@@ -10,6 +10,7 @@ use arbiter_core::evidence::Ending;
 use arbiter_core::forwarded;
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::report::{Carries, Detour, ReportBatch};
+use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,6 +28,7 @@ pub(crate) enum Message {
     Record(Record, Reply<Answer>),
     HandOver { to: NodeId, reply: Reply<()> },
     Snapshot(oneshot::Sender<Snapshot>),
+    SnapshotOf(fn(&ClusterState) -> ClusterState, oneshot::Sender<Snapshot>),
     Holds(Validity, oneshot::Sender<bool>),
     Processes(oneshot::Sender<BTreeMap<NodeId, u64>>),
     Examine(Reply<PreflightResult>),
@@ -90,7 +92,12 @@ impl Control {
         self.ask(Message::Snapshot).await
     }
 
-    /// The same for a task of the node itself: it waits while the loop is busy. `None` if the loop has ended.
+    /// A snapshot in which everything, also each text, is made from what `shown` leaves of the state.
+    pub async fn snapshot_of(&self, shown: fn(&ClusterState) -> ClusterState) -> Result<Snapshot, AskError> {
+        self.ask(|reply| Message::SnapshotOf(shown, reply)).await
+    }
+
+    /// A snapshot for a task of the node itself: it waits while the loop is busy. `None` if the loop has ended.
     pub async fn snapshot_in_turn(&self) -> Option<Snapshot> {
         let (reply, answer) = oneshot::channel();
         self.mailbox.send(Message::Snapshot(reply)).await.ok()?;

@@ -13,6 +13,7 @@
 
 mod arbiter;
 mod calls;
+mod claims;
 mod compat;
 mod control;
 mod counters;

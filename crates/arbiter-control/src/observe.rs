@@ -1,5 +1,6 @@
 //! What this node knows: the replicated state, the state of Raft, the reports of all nodes, what the provider shows, and its permissions.
 
+use crate::claims::Claims;
 use crate::compat;
 use crate::digest::Digest;
 use crate::log_clock::LogClock;
@@ -76,6 +77,7 @@ pub(crate) struct Observed {
     urgent: bool,
     pub provider: ProviderView,
     pub reads: Reads,
+    pub claims: Claims,
     pub permissions: Permissions,
     pub stalls: Stalls,
     /// What this process or its host is about to do.
@@ -114,6 +116,7 @@ impl Observed {
             urgent: true,
             provider: ProviderView::default(),
             reads: Reads::new(now),
+            claims: Claims::default(),
             permissions: Permissions::default(),
             stalls: Stalls::new(now),
             settings,
@@ -446,6 +449,7 @@ impl Observed {
             instances: self.provider.instance_facts(now),
             routes: self.provider.route_facts(now),
             followed: followed.and_then(|cluster| self.report_table.heard(cluster, now)),
+            yielded: self.claims.owners.yielded(&self.state, now),
         }
         .for_rules(self.state.rules_version)
     }

@@ -180,7 +180,8 @@ impl Proposals {
             return;
         }
         let most = compat::records_per_entry(by.state);
-        let mut records: Vec<Record> = plan.trials.results.iter().take(most).cloned().collect();
+        let mut records: Vec<Record> =
+            plan.trials.results.iter().chain(&plan.yielded_moves).take(most).cloned().collect();
         for Adoption { route, path, reason } in plan.adoptions.iter().take(most - records.len()).cloned() {
             tracing::info!(%route, %path, %reason, "adopting the observed path");
             self.adopting.push(route.clone());

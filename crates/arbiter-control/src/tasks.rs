@@ -1,6 +1,6 @@
 //! Everything that the control loop does not wait for: proposals, calls, reads, examinations and leadership transfers.
 //!
-//! The number of tasks is limited: one read of the provider, one dry run, one preflight check of the cluster and one of this node, one
+//! The number of tasks is limited: one read of the provider, one write of a tag, one dry run, one preflight check of the cluster and one of this node, one
 //! leadership transfer, one proposal for each [`EntryKind`], one proposal for each batch of
 //! intents and one call for each open intent (at most 50 in each account), and [`REQUESTS_LIMIT`] proposals for operators.
 //!
@@ -15,6 +15,7 @@ use crate::ports::provider::{Observation, ProviderError, ProviderErrorKind, Scop
 use arbiter_core::command::{Action, Applied, Command, EntryId, Outcome, Proposal};
 use arbiter_core::health::Alarm;
 use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, Term};
+use arbiter_core::ownership::{TagWrite, WriteResult};
 use arbiter_core::policy::{Policy, Role};
 use arbiter_core::time::{MonoMs, UnixMs};
 use futures::FutureExt as _;
@@ -94,6 +95,7 @@ pub(crate) enum EntryKind {
     Tick,
     RaiseRules,
     Notices,
+    Claims,
     /// Adoptions, notes, and all other bookkeeping.
     Records,
 }
@@ -137,6 +139,10 @@ pub(crate) enum Event {
         /// The policy that the names in the result belong to.
         policy: Arc<Policy>,
         result: Result<Observation, ProviderError>,
+    },
+    TagWritten {
+        table: String,
+        result: WriteResult,
     },
     DryRunEnded {
         instance: InstanceId,
@@ -222,6 +228,14 @@ impl Tasks {
                 }),
             };
             Event::ProviderRead { started, policy, result }
+        });
+    }
+
+    pub fn write_owner_tag(&mut self, write: TagWrite) {
+        let provider = Arc::clone(&self.ports.provider);
+        self.start(async move {
+            let result = limited(provider.write_owner_tag(&write)).await.unwrap_or(WriteResult::Failed);
+            Event::TagWritten { table: write.table, result }
         });
     }
 

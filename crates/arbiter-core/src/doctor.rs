@@ -140,6 +140,7 @@ impl Finding {
         let of_itself = matches!(
             alarm.code,
             Code::NotPermitted
+                | Code::Unclaimed
                 | Code::MissingToAct
                 | Code::PermissionUnclear
                 | Code::DryRunIgnored
@@ -180,7 +181,7 @@ pub fn gather(
 /// Whether an alarm is about a permission that only a change needs. Its subject is the call to the EC2 API, or the node that
 /// may not set the kernel routes of its host. Every call that only reads is named `Describe…`. Reads need their role, too.
 pub fn is_for_changes(alarm: &Alarm) -> bool {
-    alarm.code == Code::NotPermitted
+    matches!(alarm.code, Code::NotPermitted | Code::Unclaimed)
         && !alarm.subject.starts_with("Describe")
         && alarm.subject != Role::ASSUME
 }

@@ -11,6 +11,7 @@ use crate::follow::Heard;
 use crate::forwarded;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use crate::line::LineQuality;
+use crate::ownership::Claimant;
 use crate::policy::{Policy, Subject, Target};
 use crate::route_table::TableRoute;
 use crate::time::{UnixMs, Utc};
@@ -324,6 +325,9 @@ pub struct Evidence {
     /// What is known about the followed cluster.
     #[serde(default)]
     pub followed: Option<Heard>,
+    /// The routes that another cluster owns. No intent concerns one, so the log does not have them.
+    #[serde(skip)]
+    pub yielded: BTreeMap<RouteId, Claimant>,
 }
 
 impl Evidence {
@@ -376,6 +380,7 @@ impl Evidence {
                 .map(|(id, facts)| (id.clone(), RouteFacts { carried_by: None, ..facts.clone() }))
                 .collect(),
             followed: self.followed.as_ref().map(|heard| heard.restricted_to(policy, routes)),
+            yielded: BTreeMap::new(),
         }
     }
 }

@@ -44,6 +44,8 @@ impl Code {
                 | Self::ZoneMajority
                 | Self::RttHigh
                 | Self::Reauthentication
+                | Self::TunnelLeaks
+                | Self::VpnWontStart
                 | Self::NotifyUnready
                 | Self::NotExamined
                 // Each node finds its own without a preflight check. A leader needs one for those of others.

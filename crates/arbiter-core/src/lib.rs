@@ -35,6 +35,7 @@ pub mod leadership;
 pub mod line;
 pub mod majority;
 pub mod notice;
+pub mod ownership;
 pub mod plan;
 pub mod planted;
 pub mod policy;

@@ -471,6 +471,14 @@ rules! {
         "No gateway is stopped, not even at an operator's request, if its node is needed for a majority that can start it again."
     "remediate.witness-if-offered":
         "A witness is restarted like a gateway, but only if the policy names its instance."
+    "ownership.newer-claim-wins":
+        "A cluster claims its routes when it first acts and when it is recovered, and yields those that a newer claim names."
+    "ownership.never-without-owner":
+        "A claim lapses if its cluster does not reply to a challenge, and a missing tag or permission delays no failover."
+    "ownership.alone-writes-nothing":
+        "A cluster that shares no route writes no tag after its claim."
+    "ownership.yielding-stops-nothing":
+        "A cluster stops no gateway of a route that it yields, and still starts those that it has stopped."
     "remediate.not-while-contested":
         "A gateway is not stopped for twice `drift_window` after somebody else has pointed a route at it while its node was silent."
     "remediate.not-while-it-boots":

@@ -103,6 +103,7 @@ impl Ec2 {
             let read = read
                 .unwrap_or_else(|failure| Observation { failed: vec![failure], ..Observation::default() });
             all.routes.extend(read.routes);
+            all.owner_tags.extend(read.owner_tags);
             all.instances.extend(read.instances);
             all.problems.extend(read.problems);
             all.failed.extend(read.failed);

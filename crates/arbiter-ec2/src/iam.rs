@@ -3,6 +3,7 @@
 //! `tests/tidy` compares the file with the calls in this crate's code.
 
 use crate::rate_limit::Api;
+use arbiter_core::ownership::OWNER_TAG;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -33,6 +34,8 @@ enum Kind {
     Looks,
     /// Only on resources that have the tag.
     Tagged,
+    /// The same, and only for the tag with the claims.
+    Claims,
 }
 
 /// No wildcard pattern, so that every new action must be classified here.
@@ -52,6 +55,7 @@ fn kind(api: Api) -> Kind {
         | Api::AssignPrivateIpAddresses
         | Api::StopInstances
         | Api::StartInstances => Kind::Tagged,
+        Api::CreateTags => Kind::Claims,
     }
 }
 
@@ -73,7 +77,7 @@ struct Statement<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     resource: Option<Resource<'a>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    condition: BTreeMap<&'static str, BTreeMap<String, String>>,
+    condition: BTreeMap<&'static str, BTreeMap<String, serde_json::Value>>,
 }
 
 #[derive(Serialize)]
@@ -95,8 +99,8 @@ impl<'a> Statement<'a> {
         }
     }
 
-    fn only_if(mut self, operator: &'static str, key: String, value: &str) -> Self {
-        self.condition.insert(operator, BTreeMap::from([(key, value.to_owned())]));
+    fn only_if(mut self, operator: &'static str, key: String, value: impl Into<serde_json::Value>) -> Self {
+        self.condition.insert(operator, BTreeMap::from([(key, value.into())]));
         self
     }
 }
@@ -142,9 +146,15 @@ pub fn policy_document(extent: Extent, extras: Extras) -> Result<String, serde_j
     let mut statement = vec![of_ec2("Look", Kind::Looks)];
     if let Extent::Act { value, keys } = extent {
         // IAM replaces `${…}` in a value, but not `${$}`, which stands for the character.
-        let tag = (format!("aws:ResourceTag/{TAG}"), value.replace('$', "${$}"));
-        let changes = of_ec2("MoveRoutesAndRestartGateways", Kind::Tagged);
-        statement.push(changes.only_if("StringEquals", tag.0, &tag.1));
+        let value = value.replace('$', "${$}");
+        let [changes, claims] =
+            [("MoveRoutesAndRestartGateways", Kind::Tagged), ("ClaimRoutes", Kind::Claims)].map(
+                |(sid, kind)| {
+                    of_ec2(sid, kind).only_if("StringEquals", format!("aws:ResourceTag/{TAG}"), &*value)
+                },
+            );
+        statement.push(changes);
+        statement.push(only_for_owner_tag(claims));
         if !keys.is_empty() {
             let uses = Statement::allow(
                 "UseKeysOfVolumes",
@@ -163,6 +173,16 @@ pub fn policy_document(extent: Extent, extras: Extras) -> Result<String, serde_j
         }
     }
     text_of(statement)
+}
+
+/// `ForAllValues` is also true of a request without keys, so `Null` asks for one.
+fn only_for_owner_tag(statement: Statement<'_>) -> Statement<'_> {
+    const KEYS: &str = "aws:TagKeys";
+    statement.only_if("ForAllValues:StringEquals", KEYS.to_owned(), [OWNER_TAG]).only_if(
+        "Null",
+        KEYS.to_owned(),
+        "false",
+    )
 }
 
 /// The trust policy of a role in another account. It lets the nodes with these roles assume it.
@@ -232,7 +252,13 @@ mod tests {
         let changes: Vec<_> = actions(EXAMPLE).difference(&looks).cloned().collect();
         assert_eq!(
             changes,
-            ["ec2:DescribeInstanceAttribute", "ec2:ReplaceRoute", "ec2:StartInstances", "ec2:StopInstances"]
+            [
+                "ec2:CreateTags",
+                "ec2:DescribeInstanceAttribute",
+                "ec2:ReplaceRoute",
+                "ec2:StartInstances",
+                "ec2:StopInstances"
+            ]
         );
     }
 

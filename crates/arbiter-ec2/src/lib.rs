@@ -26,6 +26,7 @@ mod mutate;
 mod notices;
 mod observe;
 mod own_routes;
+mod owner_tag;
 mod preflight;
 mod provider;
 pub mod rate_limit;

@@ -7,6 +7,7 @@ use crate::addresses::Addresses;
 use crate::describe::Answers;
 use crate::facts::{instance_seen, route_seen, state_of_status, table_routes};
 use crate::memory::{Memory, Shown};
+use crate::owner_tag::owner_tags;
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use arbiter_control::provider::{Observation, ProviderError, ProviderErrorKind, Scope};
@@ -73,6 +74,7 @@ impl Ec2 {
         }
         let mut seen = Observation { failed: by_action(failures), ..Observation::default() };
         seen.failed.extend(self.endpoint.slow_names());
+        seen.owner_tags = owner_tags(&tables.items);
         let tables = add_routes(policy, &tables, &mut seen);
         add_addresses(policy, &addresses, &mut seen);
         // The memory contains only copies of answers, so a panic elsewhere can't leave it in a harmful state.

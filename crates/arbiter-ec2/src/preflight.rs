@@ -14,6 +14,7 @@ mod targets;
 mod turns;
 mod volumes;
 
+pub(crate) use dry_run::normalize_denial;
 pub(crate) use turns::Turns;
 
 use crate::provider::Ec2;

@@ -15,6 +15,7 @@ use arbiter_control::provider::{Call, CallKind, Observation, Provider, ProviderE
 use arbiter_core::command::Outcome;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::InstanceId;
+use arbiter_core::ownership::{TagWrite, WriteResult};
 use arbiter_core::policy::{Policy, Role};
 use arbiter_core::time::MonoMs;
 use arbiter_https::names::Names;
@@ -213,6 +214,10 @@ impl Provider for Ec2 {
             return refused;
         }
         self.account(call.role.as_ref()).send(call, timeout_ms).await
+    }
+
+    async fn write_owner_tag(&self, write: &TagWrite) -> WriteResult {
+        self.account(write.role.as_ref()).send_owner_tag(write).await
     }
 
     async fn dry_run_restart(&self, instance: &InstanceId, role: Option<&Role>) -> Result<(), String> {

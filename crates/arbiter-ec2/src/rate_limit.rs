@@ -38,11 +38,12 @@ pub enum Api {
     AssignPrivateIpAddresses,
     StopInstances,
     StartInstances,
+    CreateTags,
 }
 
 impl Api {
     /// All actions.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::DescribeRouteTables,
         Self::DescribeInstances,
         Self::DescribeInstanceStatus,
@@ -56,6 +57,7 @@ impl Api {
         Self::AssignPrivateIpAddresses,
         Self::StopInstances,
         Self::StartInstances,
+        Self::CreateTags,
     ];
 
     /// The name in the EC2 API.
@@ -74,6 +76,7 @@ impl Api {
             Self::AssignPrivateIpAddresses => "AssignPrivateIpAddresses",
             Self::StopInstances => "StopInstances",
             Self::StartInstances => "StartInstances",
+            Self::CreateTags => "CreateTags",
         }
     }
 
@@ -81,7 +84,10 @@ impl Api {
     pub fn is_optional(self) -> bool {
         matches!(
             self,
-            Self::DescribeVolumes | Self::DescribeInstanceAttribute | Self::DescribeSpotInstanceRequests
+            Self::DescribeVolumes
+                | Self::DescribeInstanceAttribute
+                | Self::DescribeSpotInstanceRequests
+                | Self::CreateTags
         )
     }
 
@@ -93,6 +99,7 @@ impl Api {
             | Self::AssignPrivateIpAddresses
             | Self::StopInstances => Rate { capacity: 50, per_second: 5 },
             Self::StartInstances => Rate { capacity: 5, per_second: 2 },
+            Self::CreateTags => Rate { capacity: 100, per_second: 10 },
             Self::DescribeRouteTables
             | Self::DescribeInstances
             | Self::DescribeInstanceStatus

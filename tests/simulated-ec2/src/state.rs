@@ -3,6 +3,7 @@
 use arbiter_control::provider::{InstanceSeen, Mutation, Observation, RouteSeen};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::InstanceId;
+use arbiter_core::ownership::{TagWrite, WriteResult};
 use arbiter_core::policy::{Address, Gateway, Policy, Route, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,6 +15,9 @@ const BOOTING: Duration = Duration::from_millis(2_000);
 
 /// How many former states of the route tables are kept for old describe results.
 const PAST_KEPT: usize = 64;
+
+/// EC2's limit for the value of a tag.
+const TAG_VALUE_MAX: usize = 256;
 
 /// A route table and a destination.
 type RouteKey = (String, String);
@@ -32,6 +36,8 @@ pub struct Ec2 {
     routes: BTreeMap<RouteKey, Target>,
     /// Earlier states of the routes, and until when they were valid.
     past: Vec<(Instant, BTreeMap<RouteKey, Target>)>,
+    /// Each value that the owner tag of a table has had, and since when. The newest is last.
+    owner_tags: BTreeMap<String, Vec<(Instant, String)>>,
     pub instances: BTreeMap<InstanceId, InstanceSeen>,
     /// Stops of these instances hang until one comes by force.
     pub hanging: BTreeSet<InstanceId>,
@@ -50,6 +56,7 @@ impl Ec2 {
         Self {
             routes: policy.routes.iter().filter_map(home).collect(),
             past: Vec::new(),
+            owner_tags: BTreeMap::new(),
             instances: policy.machines().map(runs).collect(),
             hanging: BTreeSet::new(),
         }
@@ -72,6 +79,24 @@ impl Ec2 {
         }
         self.past.push((Instant::now(), self.routes.clone()));
         self.routes.insert((table.to_owned(), destination.to_owned()), target);
+    }
+
+    pub fn write_owner_tag(&mut self, write: &TagWrite) -> WriteResult {
+        if write.value.len() > TAG_VALUE_MAX {
+            return WriteResult::Refused("InvalidParameterValue: the value is too long".to_owned());
+        }
+        self.owner_tags.entry(write.table.clone()).or_default().push((Instant::now(), write.value.clone()));
+        WriteResult::Written
+    }
+
+    pub fn tag_writes(&self) -> usize {
+        self.owner_tags.values().map(Vec::len).sum()
+    }
+
+    fn owner_tag(&self, table: &str, ago: Duration) -> String {
+        let values = self.owner_tags.get(table).into_iter().flatten();
+        let shown = values.rev().find(|(since, _)| since.elapsed() >= ago);
+        shown.map(|(_, value)| value.clone()).unwrap_or_default()
     }
 
     pub fn state(&self, instance: &InstanceId) -> InstanceState {
@@ -137,6 +162,10 @@ impl Ec2 {
         };
         let seen = Observation {
             routes: policy.routes.iter().map(route).collect(),
+            owner_tags: policy
+                .vpc_routes()
+                .map(|route| (route.table().to_owned(), self.owner_tag(route.table(), ago)))
+                .collect(),
             instances: policy.machines().map(instance).collect(),
             problems: Vec::new(),
             failed: Vec::new(),

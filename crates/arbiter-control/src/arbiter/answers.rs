@@ -15,6 +15,7 @@ use arbiter_core::flow::Flows;
 use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::ids::{LogIndex, NodeId};
 use arbiter_core::plan::{self, is_at_rest, plan};
+use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
 use std::sync::Arc;
 
@@ -33,7 +34,10 @@ impl Arbiter {
                 self.leadership.transfer(to, Some(reply), &mut self.observed, &mut self.tasks, now);
             }
             Message::HandOver { reply, .. } => answer(reply, Err(self.not_leader())),
-            Message::Snapshot(reply) => answer(reply, self.snapshot(now)),
+            Message::Snapshot(reply) => answer(reply, self.snapshot(Arc::clone(&self.observed.state), now)),
+            Message::SnapshotOf(shown, reply) => {
+                answer(reply, self.snapshot(Arc::new(shown(&self.observed.state)), now));
+            }
             Message::Holds(validity, reply) => answer(reply, validity.holds(&self.inputs(now), now)),
             Message::Processes(reply) => {
                 answer(
@@ -133,8 +137,8 @@ impl Arbiter {
     }
 
     /// Everything that this node knows and plans, with all alarms.
-    fn snapshot(&mut self, now: MonoMs) -> Snapshot {
-        let mut snapshot = self.own_snapshot(now);
+    fn snapshot(&mut self, state: Arc<ClusterState>, now: MonoMs) -> Snapshot {
+        let mut snapshot = self.own_snapshot(state, now);
         snapshot.alarms.extend(snapshot.examined.iter().flat_map(PreflightResult::alarms));
         let settings = &self.observed.settings;
         let me = self.observed.policy().node_name(settings.me);
@@ -154,10 +158,10 @@ impl Arbiter {
     }
 
     /// The snapshot without the findings of examinations, and with unsorted alarms.
-    fn own_snapshot(&mut self, now: MonoMs) -> Snapshot {
+    fn own_snapshot(&mut self, state: Arc<ClusterState>, now: MonoMs) -> Snapshot {
         let (observed, tenure) = (&self.observed, self.leadership.tenure.as_ref());
         let (evidence, inputs) = (observed.evidence(now), self.plan_inputs(now));
-        let situation = inputs.situation(&observed.state, &evidence);
+        let situation = inputs.situation(&state, &evidence);
         let plan = plan(&situation);
         let validity = Validity::new(self.inputs(now), is_at_rest(&situation, &plan), now);
         let report_table = &observed.report_table;
@@ -168,7 +172,6 @@ impl Arbiter {
             leader: observed.view.leader.filter(|_| observed.view.has_leader(observed.settings.lease_ms)),
             flows: Flows::new(),
             epoch: tenure.map(|tenure| tenure.epoch),
-            state: Arc::clone(&observed.state),
             reports: report_table.reports().map(|r| (r.clone(), report_table.age_ms(r.node, now))).collect(),
             describe_ok_age_ms: observed.provider.describe_ok_age_ms(now),
             provider_error: observed.provider.last_error().cloned(),
@@ -178,14 +181,18 @@ impl Arbiter {
             stages: self.calls.newest(),
             counters: self.calls.counters.clone(),
             plan_age_ms: tenure.and_then(|tenure| tenure.planned).map(|at| now.since_ms(at)),
-            examined: self.examinations.newest(now).map(|examined| examined.for_state(&observed.state)),
+            examined: self.examinations.newest(now).map(|examined| examined.for_state(&state)),
             alarms: plan.alarms.clone(),
+            state,
             inputs,
             evidence,
             plan,
             validity,
         };
         snapshot.watch_traffic(&mut self.traffic, now);
+        if observed.leads() {
+            snapshot.alarms.extend(observed.claims.owners.alarm(&observed.state));
+        }
         snapshot.alarms.extend(alarms_about_nodes(&snapshot, observed.settings.lease_ms));
         snapshot
     }
@@ -247,7 +254,7 @@ impl Arbiter {
             // The result may decide which node should lead.
             observed.report_soon();
         }
-        let mut snapshot = self.own_snapshot(now);
+        let mut snapshot = self.own_snapshot(Arc::clone(&self.observed.state), now);
         snapshot.add_traffic_alarm();
         let seen = snapshot.alarms;
         let examined = preflight::gather(&policy, found, policy.node_name(me), own, seen);

@@ -237,6 +237,7 @@ impl Arbiter {
         if !records.is_empty() {
             self.proposals.propose(EntryKind::Notices, by.tasks, now, || Command::Records { stamp, records });
         }
+        self.observed.claims.keep(&situation, &mut self.proposals, &mut by);
         self.calls.counters.planned();
     }
 
@@ -312,10 +313,14 @@ impl Arbiter {
                 self.called(intent, &action, sent, outcome, now)
             }
             Event::ProviderRead { started, policy, result } => {
+                if let Ok(seen) = &result {
+                    self.observed.claims.read_ended(&seen.owner_tags, &self.observed.state, started);
+                }
                 self.observed.provider.read_ended(result, &policy, started);
                 let every_ms = self.observed.policy().timing.reconcile_interval_ms;
                 self.observed.reads.ended(started, &self.observed.provider, every_ms, now);
             }
+            Event::TagWritten { table, result } => self.observed.claims.write_ended(&table, result, now),
             Event::DryRunEnded { instance, result } => {
                 if let Some(result) = &result {
                     self.observed.permissions.dry_run_ended(result);

@@ -4,6 +4,7 @@ use arbiter_core::command::Outcome;
 use arbiter_core::evidence::{InstanceState, ScheduledEvent, StateReason};
 use arbiter_core::health::Code;
 use arbiter_core::ids::{ClusterId, GatewayId, InstanceId, IntentId, LogIndex, RouteId};
+use arbiter_core::ownership::{OwnerTags, TagWrite, WriteResult};
 use arbiter_core::policy::{AddressId, Policy, Role, Target};
 use arbiter_core::route_table::TableRoute;
 use async_trait::async_trait;
@@ -82,6 +83,8 @@ impl InstanceSeen {
 pub struct Observation {
     /// Each route of the policy whose table could be read.
     pub routes: BTreeMap<RouteId, RouteSeen>,
+    /// The claims on each of these tables. Empty if the provider has no tags.
+    pub owner_tags: OwnerTags,
     /// Each gateway of the policy whose state could be read. Empty if only routes were requested.
     pub instances: BTreeMap<GatewayId, InstanceSeen>,
     /// Things that the policy names and the provider doesn't have (a route table, an interface), each by its id. One missing thing does not
@@ -254,6 +257,11 @@ pub trait Provider: Send + Sync + 'static {
     /// was refused before a byte was written) is [`Outcome::NotSent`]. So is one that the provider's rate limit does not allow now, because
     /// waiting here could exceed the caller's dispatch window.
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome;
+
+    /// Sets the tag with the claims on a table, once. It is asked only about tables in [`Observation::owner_tags`].
+    async fn write_owner_tag(&self, write: &TagWrite) -> WriteResult {
+        WriteResult::Refused(format!("{} has no tags", write.table))
+    }
 
     /// Shows by dry runs and reads whether the instance could be stopped and started again. The error says what is in the way.
     async fn dry_run_restart(&self, _instance: &InstanceId, _role: Option<&Role>) -> Result<(), String> {

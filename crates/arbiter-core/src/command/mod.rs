@@ -23,6 +23,7 @@ use crate::ids::{
     ClusterId, Epoch, GatewayId, Incarnation, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion,
     RouteId, Term,
 };
+use crate::ownership::Claimant;
 use crate::policy::{Policy, Target};
 use crate::time::UnixMs;
 use serde::{Deserialize, Serialize};
@@ -389,6 +390,17 @@ pub enum Record {
     },
     /// Forwarded probes have reached more than before, or have left the policy. Since rules version 9.
     Baseline(BaselineChanges),
+    /// The cluster claims its routes in a table.
+    Claim {
+        table: String,
+        generation: u32,
+    },
+    /// Another cluster owns the route, and has pointed it at this path.
+    Yielded {
+        route: RouteId,
+        path: PathId,
+        owner: Claimant,
+    },
 }
 
 /// An entry of the history that changes nothing.

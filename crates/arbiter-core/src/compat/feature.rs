@@ -5,7 +5,7 @@
 use crate::policy::{Policy, Probe, ProbeKind, Subject};
 
 /// The highest version that this program knows. It is raised when a change would make old and new nodes compute different states.
-pub const RULES_VERSION: u32 = 9;
+pub const RULES_VERSION: u32 = 10;
 
 /// Something that a log has from some version of the rules on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,6 +107,10 @@ pub enum Feature {
     ForwardedProbes,
     /// Each path has one record of its failures. The evidence has connection attempts and the pings over the link.
     HoldDowns,
+    /// The log has the generation of the cluster's claim on each route table, and follows the moves of another owner.
+    Claims,
+    /// A revoked gateway gets no traffic, and a recovered cluster trusts nobody whom root has not confirmed.
+    Distrust,
 }
 
 impl Feature {
@@ -156,6 +160,7 @@ impl Feature {
             | Self::WitnessRestarts
             | Self::ForwardedProbes
             | Self::HoldDowns => 9,
+            Self::Claims | Self::Distrust => 10,
         }
     }
 }

@@ -19,6 +19,7 @@ const EXPLAINING: &[Code] = &[
     Code::NotForwarding,
     Code::NoBetterPath,
     Code::WayBackBroken,
+    Code::ClaimedByOther,
     Code::HeldByPause,
     Code::NoLeader,
     Code::NotInOffice,

@@ -170,6 +170,13 @@ codes! {
     DriftWar = "drift-war", Critical, "somebody keeps changing a route: Route Arbiter no longer repairs it",
         "stop what changes it: a script, Terraform, or a second cluster, such as the old nodes after a recovery. \
          Then run `arbiterctl switchover ROUTE PATH`";
+    /// The other cluster has acted or was recovered later, and still replies. This one [takes the route over](ownership.md) within three
+    /// minutes if that ends. `arbiterctl status` shows a cluster's id, and CloudTrail shows who has called `CreateTags` on the table.
+    ClaimedByOther = "claimed-by-other", Critical, "another cluster has claimed a route: this one no longer moves it",
+        "take the route out of one of the two policies. If this is the old majority of a recovered cluster, stop its nodes";
+    /// Failover works all the same. But a second cluster, or the old nodes after a recovery, would not know to [yield](ownership.md).
+    Unclaimed = "unclaimed", Warning, "the cluster can't write its claim on a route table",
+        "give the nodes the policy that `arbiterd iam-policy` prints, and leave room for one more tag on the table";
     /// `UNSETTLED` in `arbiterctl status` lists these calls.
     Unsettled = "unsettled", Info, "a call is under way, or its outcome is not known yet",
         "wait: this ends within seconds";
@@ -396,6 +403,17 @@ codes! {
     /// A node that has joined by a token looks for `vpn_monitor.sh` and `nat_monitor.sh` on its host.
     ScriptCompetes = "script-competes", Warning, "the old failover script runs beside the cluster",
         "stop it, and make sure that no boot starts it again. The two undo each other's moves, and it can stop a healthy gateway";
+    /// The node looks at each tunnel that `arbiterctl tunnels render` has made on its host. The kernel must have an `unreachable` route to
+    /// each network behind it, which the oldest files lack.
+    TunnelLeaks = "tunnel-leaks", Warning, "packets for the site leave unencrypted while a tunnel is down",
+        "drain the gateway, render the tunnel's files again, and run their `install.sh` there. Install the router's files again, too";
+    /// `strongswan-starter` creates its socket after that command has failed, and systemd then stops the service.
+    VpnWontStart = "vpn-wont-start", Warning, "strongSwan will fail at the next boot, because its unit changes the group of its socket",
+        "remove that `ExecStartPost`, and set `charon { group = arbiter }` in strongswan.d instead";
+    /// After `arbiterctl access revoke`. The paths of its gateway count as dead, and the cluster does not restart it. The alarm ends when a
+    /// new host is admitted.
+    NodeRevoked = "node-revoked", Warning, "a node is revoked",
+        "terminate its instance, and give a new host its identity: `arbiterctl member invite NODE`";
     PermissionUnclear = "permission-unclear", Warning, "a permission of a node could not be tested",
         "run `arbiterctl doctor` again a little later. If the alarm stays, read the answer of EC2 in it";
     /// Only `arbiterctl doctor` shows it. Each dry run takes a token that a failover may need, so all nodes together use half of EC2's rate

@@ -45,6 +45,20 @@ impl Situation<'_> {
 
     /// What keeps the cluster from moving this route now.
     pub fn blocker_of(&self, route: &RouteId) -> Option<Blocker> {
+        let yielded = self.evidence.yielded.get(route).map(|owner| Blocker {
+            why: format!("cluster {owner} has claimed it"),
+            remedy: "Take the route out of one of the two policies",
+            ends_by_itself: false,
+        });
+        yielded.or_else(|| self.own_blocker_of(route))
+    }
+
+    /// Whether the cluster could move this route if it were the owner, now or after a wait.
+    pub fn can_move(&self, route: &RouteId) -> bool {
+        self.own_blocker_of(route).is_none_or(|blocker| blocker.ends_by_itself)
+    }
+
+    fn own_blocker_of(&self, route: &RouteId) -> Option<Blocker> {
         self.blocker(Act::Move).or_else(|| {
             let tables = self.only_denied_in()?;
             let table = self.denial_of(self.state.policy.route(route)?, tables)?;

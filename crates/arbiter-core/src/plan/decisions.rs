@@ -77,6 +77,8 @@ pub struct Plan {
     /// Calls: first those that bring traffic back, and of these the most important first.
     pub actions: Vec<PlannedAction>,
     pub adoptions: Vec<Adoption>,
+    /// The moves that another cluster has made with its routes.
+    pub yielded_moves: Vec<Record>,
     pub trials: Trials,
     /// Intents of older epochs whose settling time is over.
     pub settle: Vec<IntentId>,

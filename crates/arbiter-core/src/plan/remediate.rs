@@ -2,7 +2,9 @@
 
 use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
-use super::stops::{contested, costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
+use super::stops::{
+    contested, costs_majority, no_other_gateway, owes_start, serves_other_owner, still_boots, stop, unfit,
+};
 use super::{Act, Plan, Situation, restart};
 use crate::command::{Cause, Mode, RestartEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
@@ -133,7 +135,8 @@ fn blocker(
         return Some("its host announced a shutdown, but it still answers".to_owned());
     }
     let down_ms = plan.gateways.get(&gateway.id).map_or(0, |judgement| judgement.for_ms);
-    if let Some(why) = no_other_gateway(situation, gateway)
+    if let Some(why) = serves_other_owner(situation, gateway)
+        .or_else(|| no_other_gateway(situation, gateway))
         .or_else(|| owes_start(situation, gateway))
         .or_else(|| costs_majority(situation, gateway))
         .or_else(|| contested(situation, gateway, down_ms))

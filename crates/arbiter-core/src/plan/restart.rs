@@ -3,7 +3,9 @@
 //! The guards are those of remediation, except that the gateway may be healthy or drained.
 
 use super::situation::busy;
-use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
+use super::stops::{
+    costs_majority, no_other_gateway, owes_start, serves_other_owner, still_boots, stop, unfit,
+};
 use super::{Act, Plan, Readiness, Situation};
 use crate::assessment::Assessment;
 use crate::command::{Action, Cause, Refusal};
@@ -79,6 +81,7 @@ fn readiness(
         return Readiness::Blocked(format!("EC2 reports its instance as {}", facts.state_and_reason()));
     }
     let blocker = unfit(facts)
+        .or_else(|| serves_other_owner(situation, gateway))
         .or_else(|| no_other_gateway(situation, gateway).or_else(|| owes_start(situation, gateway)))
         .or_else(|| costs_majority(situation, gateway));
     if let Some(why) = blocker {

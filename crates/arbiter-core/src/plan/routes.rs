@@ -8,10 +8,11 @@ use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
 use crate::assessment::Assessment;
-use crate::command::{Action, Cause, Mode, Refusal};
+use crate::command::{Action, Cause, Mode, Record, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
+use crate::ownership::Claimant;
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
@@ -40,6 +41,9 @@ pub(super) fn plan(situation: &Situation<'_>, route: &Route, plan: &mut Plan) {
     );
     let mut case = Case { situation, route, facts, read, plan };
     case.provider_alarms();
+    if let Some(owner) = situation.evidence.yielded.get(&route.id) {
+        return case.yields_to(owner, assignment);
+    }
     case.flapping();
     match assignment {
         None => case.unassigned(),
@@ -163,11 +167,29 @@ impl Case<'_, '_> {
         self.plan_move(&to, Cause::Initial, reasons);
     }
 
-    fn adopt(&mut self, path: &Path, reason: String) {
+    /// Another cluster moves the route, and the assignment follows.
+    fn yields_to(&mut self, owner: &Claimant, assignment: Option<&Assignment>) {
+        self.alarm(Code::ClaimedByOther, format!("by cluster {owner}"));
+        self.say_it_is_held();
+
+        let policy = &self.situation.state.policy;
+        let seen = self.read.and_then(|facts| facts.target.as_ref());
+        let Some(path) = seen.and_then(|seen| policy.path_by_target(self.route, seen)) else { return };
+        if assignment.is_none_or(|assignment| assignment.path != path.id) && !self.is_busy() {
+            let record =
+                Record::Yielded { route: self.route.id.clone(), path: path.id.clone(), owner: owner.clone() };
+            self.plan.yielded_moves.push(record);
+        }
+    }
+
+    fn is_busy(&self) -> bool {
         let resource = self.situation.state.resource_of(self.route);
-        let busy = self.situation.in_flight.contains(&resource)
-            || self.situation.state.unsettled_on(&resource).next().is_some();
-        if !busy {
+        self.situation.in_flight.contains(&resource)
+            || self.situation.state.unsettled_on(&resource).next().is_some()
+    }
+
+    fn adopt(&mut self, path: &Path, reason: String) {
+        if !self.is_busy() {
             let adoption = Adoption { route: self.route.id.clone(), path: path.id.clone(), reason };
             self.plan.adoptions.push(adoption);
         }

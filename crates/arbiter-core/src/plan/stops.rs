@@ -3,7 +3,7 @@
 use super::{PlannedAction, Situation};
 use crate::command::{Action, Cause};
 use crate::evidence::{InstanceFacts, InstanceState};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, RouteId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Route};
@@ -72,6 +72,18 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
         "without it, the cluster has no majority, and nobody could start it again: {} must come back first",
         names.join(" and ")
     ))
+}
+
+/// Why a machine is left to another cluster: that owns a route through it, or may have a node on it.
+pub(super) fn serves_other_owner(situation: &Situation<'_>, machine: &Gateway) -> Option<String> {
+    let policy = &situation.state.policy;
+    let may_use_it = |route: &RouteId| {
+        let mut paths = policy.route(route).into_iter().flat_map(|route| &route.paths);
+        policy.is_witness(machine.node) || paths.any(|path| policy.node_of_path(path) == Some(machine.node))
+    };
+
+    let (route, owner) = situation.evidence.yielded.iter().find(|(route, _)| may_use_it(route))?;
+    Some(format!("cluster {owner} has claimed {route}, and may need it"))
 }
 
 /// Why a silent gateway may be alive, and in use by somebody who reaches it. One route is enough: a recovered survivor answers only after

@@ -14,10 +14,10 @@ impl ClusterState {
     /// Applies one committed entry.
     pub fn apply(&mut self, at: EntryId, proposal: &Proposal) -> Applied {
         self.applied = at;
-        match self.dispatch(at, proposal) {
-            Ok(applied) => applied,
-            Err(refusal) => Applied::Refused(refusal),
-        }
+        let applied = self.dispatch(at, proposal).unwrap_or_else(Applied::Refused);
+
+        self.give_up_claims_while_observing();
+        applied
     }
 
     /// Notes an entry without a command, which is one of Raft's own.

@@ -1,8 +1,8 @@
 //! What the replicated state contains, and the questions that it answers.
 
 use super::{
-    Assignment, Drill, Entry, Event, HoldDown, InstanceRecord, Member, Overrides, PolicyEdit, Restart,
-    RestartLock, Retired, history,
+    Assignment, Claims, Drill, Entry, Event, HoldDown, InstanceRecord, Member, Overrides, PolicyEdit,
+    Restart, RestartLock, Retired, history,
 };
 use crate::access::AccessList;
 use crate::availability::Ledger;
@@ -60,6 +60,8 @@ pub struct ClusterState {
     /// For each route that follows, the recorded assignment of the followed cluster.
     #[serde(default)]
     pub preferences: BTreeMap<RouteId, Preference>,
+    #[serde(default, skip_serializing_if = "Claims::is_unused")]
+    pub claims: Claims,
     /// Intents without `Outcome` or `Settle`.
     pub unsettled: BTreeMap<IntentId, Unsettled>,
     /// The remediation in progress.

@@ -12,6 +12,7 @@ use crate::command::{
 };
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
+use crate::ownership::Claimant;
 use crate::planted::{Bug, planted};
 use crate::policy::{Route, Target};
 use crate::time::{LogMs, UnixMs};
@@ -365,6 +366,34 @@ impl ClusterState {
         path: &PathId,
         reason: &str,
     ) -> Answer {
+        let target = self.adoptable_target(route, path)?;
+        if self.assignments.contains_key(route) && self.overrides.mode != Mode::Observe {
+            return Err(Refusal::Other(format!(
+                "route {route} has an assignment: only an intent can change it"
+            )));
+        }
+
+        self.adopt(at, wall_ms, route, path, target, reason);
+        Ok(Applied::Accepted)
+    }
+
+    /// The assignment follows the owner's move. So the gateways signal the site alike, and a takeover undoes nothing.
+    fn apply_yielded(
+        &mut self,
+        at: EntryId,
+        wall_ms: UnixMs,
+        route: &RouteId,
+        path: &PathId,
+        owner: &Claimant,
+    ) -> Answer {
+        let target = self.adoptable_target(route, path)?;
+        let reason = format!("cluster {owner} owns it, and it points at {target}");
+
+        self.adopt(at, wall_ms, route, path, target, &reason);
+        Ok(Applied::Accepted)
+    }
+
+    fn adoptable_target(&self, route: &RouteId, path: &PathId) -> Result<Target, Refusal> {
         let known = self.policy.route(route).filter(|r| r.paths.contains(path));
         let target = known.zip(self.policy.path(path)).map(|(route, path)| (route, path.target.clone()));
         let Some((known, target)) = target else {
@@ -373,12 +402,19 @@ impl ClusterState {
         if let Some((id, _)) = self.unsettled_on(&self.resource_of(known)).next() {
             return Err(Refusal::Unsettled(*id));
         }
+        Ok(target)
+    }
+
+    fn adopt(
+        &mut self,
+        at: EntryId,
+        wall_ms: UnixMs,
+        route: &RouteId,
+        path: &PathId,
+        target: Target,
+        reason: &str,
+    ) {
         let old = self.assignments.get(route);
-        if old.is_some() && self.overrides.mode != Mode::Observe {
-            return Err(Refusal::Other(format!(
-                "route {route} has an assignment: only an intent can change it"
-            )));
-        }
         let now = self.log_now();
         let assignment = Assignment {
             path: path.clone(),
@@ -401,7 +437,6 @@ impl ClusterState {
         self.assignments.insert(route.clone(), assignment);
         let (route, path, reason) = (route.clone(), path.clone(), reason.to_owned());
         self.remember(at, wall_ms, Event::Adopted { route, path, reason });
-        Ok(Applied::Accepted)
     }
 
     pub(super) fn apply_close_slot(
@@ -440,6 +475,8 @@ impl ClusterState {
                 Record::Notice { node, notice } => Ok(self.apply_notice(at, wall_ms, *node, *notice)),
                 Record::DrillStep(step) => self.apply_drill_step(at, wall_ms, step),
                 Record::Forwarding { path, forwards } => self.apply_forwarding(path, *forwards),
+                Record::Claim { table, generation } => self.apply_claim(table, *generation),
+                Record::Yielded { route, path, owner } => self.apply_yielded(at, wall_ms, route, path, owner),
                 Record::Baseline(changes) => {
                     Arc::make_mut(&mut self.baseline).apply(changes);
                     Ok(Applied::Accepted)

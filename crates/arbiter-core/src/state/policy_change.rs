@@ -48,6 +48,7 @@ impl ClusterState {
             policy.route(route).is_some_and(|r| r.paths.contains(path) && policy.moves_with(r).is_none())
         };
         self.forget_preferences(&policy);
+        self.claims.keep_tables_of(&policy);
         self.overrides.pins.retain(|route, path| known(route, path));
         self.overrides.switchovers.retain(|route, path| known(route, path));
         self.overrides.drains.retain(|gateway, _| policy.gateway(gateway).is_some());

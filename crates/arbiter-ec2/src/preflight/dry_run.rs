@@ -65,7 +65,7 @@ impl Ec2 {
 
 /// Removes from EC2's message of a denial what differs between callers and calls: the user, and the encoded text. So
 /// the same problem on several nodes is one finding, and does not change.
-pub(super) fn normalize_denial(message: &str) -> String {
+pub(crate) fn normalize_denial(message: &str) -> String {
     let message = message.split(" Encoded authorization failure message:").next().unwrap_or_default();
     let said = message.split_once(" User: ").and_then(|(before, after)| {
         let (_, what) = after.split_once(" is not authorized to perform: ")?;
@@ -89,6 +89,10 @@ pub(super) fn evaluate(api: Api, subject: &str, tried: &DryRun) -> Option<Alarm>
         DryRun::Refused(failure) => {
             let detail = format!("{}: {}", failure.code, normalize_denial(&failure.message));
             match (failure.kind, failure.kind.remedy()) {
+                // No failover needs this permission.
+                (ProviderErrorKind::Denied, _) if api == Api::CreateTags => {
+                    alarm(Code::Unclaimed, &detail).with_denial_on(subject)
+                }
                 (ProviderErrorKind::Denied, _) => {
                     let remedy = format!("allow ec2:{api} on {subject} to {OWN_ROLE}");
                     alarm(Code::NotPermitted, &detail).with_remedy(remedy).with_denial_on(subject)

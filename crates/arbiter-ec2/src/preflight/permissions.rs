@@ -65,9 +65,21 @@ impl Ec2 {
         for (table, request) in turn.tried.iter().filter_map(|table| requests.remove_entry(table)) {
             tried.push(self.try_dry_run(Api::ReplaceRoute, table, request.dry_run(true).send()));
         }
-        let results = futures::future::join_all(tried).await;
+        let mut results = futures::future::join_all(tried).await;
         self.end_turn(&turn, &results);
+
+        // A table that refuses the move has its finding, and an endpoint that ignores `DryRun` must write no tag.
+        let movable = turn.tried.iter().zip(&results).filter(|(_, finding)| finding.is_none());
+        let claims = movable.map(|(table, _)| self.try_claim(table, seen));
+        results.extend(
+            futures::future::join_all(claims).await.into_iter().filter(Option::is_some).collect::<Vec<_>>(),
+        );
         (results, not_tried("tables", turn.left))
+    }
+
+    async fn try_claim(&self, table: &str, seen: &Observation) -> Option<Alarm> {
+        let request = self.owner_tag_request(table, seen.owner_tags.get(table)?).dry_run(true);
+        self.try_dry_run(Api::CreateTags, table, request.send()).await
     }
 
     /// Tries each Elastic IP where it is, and then on the other interface: IAM decides for each. `AssignPrivateIpAddresses` has no dry run.

@@ -39,8 +39,7 @@ fn sound() -> Observation {
     Observation {
         routes: [("private-1".into(), route)].into(),
         instances: [("strongswan-1".into(), instance)].into(),
-        problems: Vec::new(),
-        failed: Vec::new(),
+        ..Observation::default()
     }
 }
 

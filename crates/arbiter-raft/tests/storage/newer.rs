@@ -109,7 +109,7 @@ async fn values_and_rules_of_a_later_version_are_refused_and_left_unchanged() {
     for ((key, value), words) in [
         (of(LOG, "\"begin-epoch\"", "\"teleporting\""), ["a log entry", "unknown variant `teleporting`"]),
         (of(SNAPSHOT, "\"adopted\"", "\"adapted\""), ["a snapshot", "unknown variant `adapted`"]),
-        (of(SNAPSHOT, FIRST_RULES, LATER_RULES), ["a snapshot follows rules version 99", "up to version 9"]),
+        (of(SNAPSHOT, FIRST_RULES, LATER_RULES), ["a snapshot follows rules version 99", "up to version 10"]),
     ] {
         let folder = folder_of("0.1.0", "member");
         refused(folder.path(), &key, value, &words).await;

@@ -62,6 +62,7 @@ pub fn entries() -> Vec<Entry> {
     script.trials();
     script.edits();
     script.baseline();
+    script.claims();
     script.entries
 }
 
@@ -445,6 +446,18 @@ impl Script {
         let key =
             ProbeKey { path: tunnel(1), source: [172, 16, 3, 3].into(), target: [10, 10, 3, 10].into() };
         let records = vec![Record::Baseline(vec![(key, Reach::ALL)])];
+        self.accept(Command::Records { stamp: self.stamp(), records });
+    }
+
+    /// The records of rules version 10.
+    fn claims(&mut self) {
+        let supported_by = [1, 2, 3, 4].map(NodeId).to_vec();
+        self.accept(Command::RaiseRules { stamp: self.stamp(), version: 10, supported_by });
+
+        let table = self.state.policy.routes[0].table().to_owned();
+        let owner = (&arbiter_core::ids::ClusterId::from("c-9")).into();
+        let yielded = Record::Yielded { route: route(1), path: tunnel(2), owner };
+        let records = vec![Record::Claim { table, generation: 3 }, yielded];
         self.accept(Command::Records { stamp: self.stamp(), records });
     }
 }

@@ -231,7 +231,7 @@ fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
         policy_version => Ok("/policy_version"),
         overrides => Ok("/mode"),
         history => Ok("/events"),
-        assignments | retired | preferences => Err("where the routes point"),
+        assignments | retired | preferences | claims => Err("where the routes point"),
         members | predecessors | rules_version | applied | tenure => Err("members and disks"),
         formed_at | recovered_at | requests => Err("events for the new log"),
         unsettled => Err("calls to EC2"),

@@ -34,15 +34,24 @@ impl NextFailure {
         });
         let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
         let last_paths = last_paths(routes, |route, path| may_carry(snapshot, route, path));
-        let seems_survived = denied.is_none() && last_paths.is_empty() && heard > majority_of(voters);
+        let yielded = yielded_routes(snapshot);
+        let seems_survived =
+            denied.is_none() && yielded.is_none() && last_paths.is_empty() && heard > majority_of(voters);
         let awaited = awaited_results(snapshot);
         let is_survived = (!seems_survived || awaited.is_none()).then_some(seems_survived);
 
-        let mut sentences: Vec<String> = denied.into_iter().chain(last_paths).chain(awaited).collect();
+        let mut sentences: Vec<String> =
+            denied.into_iter().chain(yielded).chain(last_paths).chain(awaited).collect();
         sentences.extend(untested_standbys(snapshot));
         sentences.push(voters_left(voters, heard));
         Self { is_survived, description: sentences.join("; ") }
     }
+}
+
+fn yielded_routes(snapshot: &Snapshot) -> Option<String> {
+    let yielded = &snapshot.evidence.yielded;
+    let routes = name_list(yielded.keys().map(RouteId::as_str), NAMED);
+    (!yielded.is_empty()).then(|| format!("the failover of {routes} is up to another cluster"))
 }
 
 /// A node that has restarted has yet to find the faults of its paths again.

@@ -8,6 +8,7 @@ use arbiter_control::provider::{
 };
 use arbiter_core::command::{NotSentCause, Outcome};
 use arbiter_core::ids::{InstanceId, NodeId};
+use arbiter_core::ownership::{TagWrite, WriteResult};
 use arbiter_core::policy::{Policy, Role};
 use arbiter_simulated_ec2::described_call;
 use async_trait::async_trait;
@@ -21,6 +22,8 @@ use tokio::time::Instant;
 const KERNEL_RESENDS_MS: u64 = 900_000;
 
 const KERNEL_RESENDS_EVERY: Duration = Duration::from_millis(50);
+
+const TAG_WRITE_TAKES: Duration = Duration::from_millis(150);
 
 impl Cloud {
     pub fn handle(&self, node: NodeId, boot: u64) -> Arc<dyn Provider> {
@@ -62,6 +65,7 @@ impl Handle {
         }
         for route in policy.routes.iter().filter(|route| self.trouble(route.role.as_ref()).is_some()) {
             seen.routes.remove(&route.id);
+            seen.owner_tags.remove(route.table());
         }
         if self.trouble(None).is_some() {
             seen.instances.clear();
@@ -138,6 +142,7 @@ impl Provider for Handle {
         }
         if refused.routes {
             seen.routes.clear();
+            seen.owner_tags.clear();
             seen.failed.push(unavailable("DescribeRouteTables"));
         } else if !stale {
             self.cloud.with(|inner| inner.unread_edits.clear());
@@ -178,6 +183,14 @@ impl Provider for Handle {
             Ok(outcome @ Outcome::Done) => outcome,
             _ => self.send(call, timeout_ms).await,
         }
+    }
+
+    async fn write_owner_tag(&self, write: &TagWrite) -> WriteResult {
+        if self.is_cut() || self.trouble(write.role.as_ref()).is_some() {
+            return std::future::pending().await;
+        }
+        tokio::time::sleep(TAG_WRITE_TAKES).await;
+        self.cloud.write_owner_tag(self.node, write)
     }
 
     async fn dry_run_restart(&self, _: &InstanceId, _: Option<&Role>) -> Result<(), String> {

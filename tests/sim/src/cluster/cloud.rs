@@ -9,6 +9,7 @@ use super::trace::Trace;
 use arbiter_control::provider::{Call, InstanceSeen, Mutation, Observation};
 use arbiter_core::evidence::{InstanceState, ScheduledEvent};
 use arbiter_core::ids::{InstanceId, IntentId, NodeId};
+use arbiter_core::ownership::{TagWrite, WriteResult};
 use arbiter_core::policy::{Address, Policy, Role, Route, Target};
 use arbiter_core::time::UnixMs;
 use arbiter_simulated_ec2::{Ec2, STOPPING, Transition};
@@ -84,6 +85,8 @@ pub(super) struct Inner {
     pub(super) denied: Denied,
     /// The node whose role may not change routes.
     pub(super) routes_denied_to: Option<NodeId>,
+    /// The role of all nodes may not write the owner tag.
+    pub(super) denies_tags: bool,
     ec2: Ec2,
     pub(super) fleet: Fleet,
     /// How many further starts of an instance fail. It then falls back to `Stopped`.
@@ -126,6 +129,7 @@ impl Cloud {
             call_faults: CallFaults::default(),
             denied: Denied::default(),
             routes_denied_to: None,
+            denies_tags: false,
             ec2,
             fleet: Fleet::default(),
             failing: BTreeMap::new(),
@@ -141,6 +145,32 @@ impl Cloud {
             deleted: Vec::new(),
         };
         Self { inner: Arc::new(Mutex::new(inner)), trace, sent: Notifier::new() }
+    }
+
+    /// The same EC2 for another cluster, whose calls go into its own trace.
+    pub(super) fn shared_with(&self, trace: Trace) -> Self {
+        Self { inner: Arc::clone(&self.inner), trace, sent: Notifier::new() }
+    }
+
+    pub(super) fn write_owner_tag(&self, node: NodeId, write: &TagWrite) -> WriteResult {
+        let result = self.with(|inner| {
+            let faults = inner.call_faults;
+            if inner.denies_tags || inner.untagged.contains(&write.table) {
+                return WriteResult::Refused("UnauthorizedOperation: ec2:CreateTags".to_owned());
+            }
+            if inner.random.chance(faults.throttled.max(faults.request_lost)) {
+                return WriteResult::Failed;
+            }
+
+            let result = inner.ec2.write_owner_tag(write);
+            if inner.random.chance(faults.reply_lost) { WriteResult::Failed } else { result }
+        });
+        self.trace.say(format!("node {node} tags {} with {}: {result:?}", write.table, write.value));
+        result
+    }
+
+    pub(super) fn tag_writes(&self) -> usize {
+        self.with(|inner| inner.ec2.tag_writes())
     }
 
     pub(super) fn with<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {

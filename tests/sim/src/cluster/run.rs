@@ -92,17 +92,11 @@ pub fn replay(scenario: &Scenario, bug: Option<&'static Planted>) -> std::io::Re
 fn play(scenario: &Scenario, bug: Option<&'static Planted>, at_once: usize) -> std::io::Result<Run> {
     let seed = scenario.seed;
     let faults = scenario.faults.iter().map(with_kind).collect::<Result<Vec<_>, _>>()?;
-    arbiter_raft::runtime::seed(Some(seed));
-    let mut builder = tokio::runtime::Builder::new_current_thread();
-    builder.enable_time().start_paused(true);
-    // tokio makes random choices too: which branch of a `select!` is polled first, and which of several waiting tasks wakes first.
-    #[cfg(tokio_unstable)]
-    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
     planted::plant(bug);
     panics::take();
     let limit =
         Duration::from_millis(scenario.heals_ms) + Duration::from_secs(3_600 * scenario.calm_h) + LIMIT;
-    let run = standstill::block_on(builder, async {
+    let run = in_virtual_time(seed, async {
         let lines = scenario.sites.clone().map(|sites| Lines::new(sites, &scenario.policy));
         let sim = Sim::new(seed, Duration::from_secs(scenario.pause_s), scenario.policy.clone(), lines);
         sim.trace.say(installation::describe(&sim.policy));
@@ -136,8 +130,21 @@ fn play(scenario: &Scenario, bug: Option<&'static Planted>, at_once: usize) -> s
     });
     halts_after_check(None);
     planted::plant(None);
-    arbiter_raft::runtime::seed(None);
     run
+}
+
+/// The seed decides all random choices of Raft and of the runtime.
+pub(super) fn in_virtual_time<T>(seed: u64, work: impl Future<Output = T>) -> std::io::Result<T> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_time().start_paused(true);
+    // tokio makes random choices too: which branch of a `select!` is polled first, and which of several waiting tasks wakes first.
+    #[cfg(tokio_unstable)]
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
+
+    arbiter_raft::runtime::seed(Some(seed));
+    let result = standstill::block_on(builder, work);
+    arbiter_raft::runtime::seed(None);
+    result
 }
 
 fn with_kind(fault: &Fault) -> std::io::Result<(&Fault, Nemesis)> {

@@ -104,7 +104,19 @@ impl Sim {
 
     /// A healthy world, without processes yet.
     pub fn new(seed: u64, pause: Duration, policy: Policy, lines: Option<Lines>) -> Arc<Self> {
-        let trace = Trace::new();
+        let cloud = Cloud::new(seed, &policy, Trace::new());
+        Self::in_cloud(cloud, seed, pause, policy, lines)
+    }
+
+    /// The same in an EC2 that may already have a cluster.
+    pub(super) fn in_cloud(
+        cloud: Cloud,
+        seed: u64,
+        pause: Duration,
+        policy: Policy,
+        lines: Option<Lines>,
+    ) -> Arc<Self> {
+        let trace = cloud.trace.clone();
         let mut random = Random::new(seed, 3);
         let policy = Arc::new(policy);
         let nodes: Vec<NodeId> = policy.nodes.iter().map(|node| node.id).collect();
@@ -112,7 +124,7 @@ impl Sim {
         Arc::new(Self {
             net: Net::new(seed, trace.clone()),
             truth: Truth::new(trace.clone()),
-            cloud: Cloud::new(seed, &policy, trace.clone()),
+            cloud,
             commit_faults: CommitFaults::new(trace.clone()),
             link: super::detours::draw(seed, &policy),
             counters: Counters::draw(seed, &policy),

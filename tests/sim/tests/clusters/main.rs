@@ -1,5 +1,6 @@
 //! Tests of the simulation that are quick enough without optimisation. `scripts/sim` runs the long ones.
 
 mod planted;
+mod rivals;
 mod simulation;
 mod stored;

@@ -6,6 +6,7 @@ use arbiter_control::provider::{
 use arbiter_core::command::{NotSentCause, Outcome};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{InstanceId, NodeId};
+use arbiter_core::ownership::{TagWrite, WriteResult};
 use arbiter_core::policy::{Policy, Role, Target};
 use arbiter_simulated_ec2::{Ec2, Transition};
 use async_trait::async_trait;
@@ -243,6 +244,11 @@ impl Provider for Handle {
             }
             Ok(inner.ec2.observe(policy, inner.stale_ms).0)
         })
+    }
+
+    async fn write_owner_tag(&self, write: &TagWrite) -> WriteResult {
+        tokio::time::sleep(Duration::from_millis(CALL_MS)).await;
+        self.cloud.with(|inner| inner.ec2.write_owner_tag(write))
     }
 
     async fn dry_run_restart(&self, _instance: &InstanceId, _: Option<&Role>) -> Result<(), String> {

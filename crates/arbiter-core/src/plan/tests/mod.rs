@@ -16,6 +16,7 @@ mod forwarded;
 mod half_bad;
 mod operators;
 mod outlook;
+mod ownership;
 mod preview;
 mod properties;
 mod remediation;
