@@ -19,7 +19,7 @@ const MAX_RECORDS: usize = 10_000;
 
 /// The log. Clones share it.
 ///
-/// Mutations and describes are kept separately, so that many describes can't displace an important call. [`Slice::complete`] says whether
+/// Mutations and writes of tags are kept apart from describes, so that many describes can't displace an important call. [`Slice::complete`] says whether
 /// records were dropped: a test that has missed records must not conclude that nothing happened.
 #[derive(Debug, Clone)]
 pub struct CallLog {
@@ -102,7 +102,8 @@ impl CallLog {
         let seq = state.next_seq;
         state.next_seq += 1;
         record.seq = seq;
-        let kept = if record.mutating { &mut state.mutations } else { &mut state.others };
+        let kept =
+            if record.mutating || record.writes_tags() { &mut state.mutations } else { &mut state.others };
         kept.push(record);
         drop(state);
         self.touched();
@@ -149,8 +150,17 @@ impl CallLog {
 
     /// The mutating calls with a higher number than `seq`, with any outcome.
     pub fn mutations_since(&self, seq: u64) -> Slice {
+        self.writes_since(seq, |record| record.mutating)
+    }
+
+    /// The calls of `CreateTags` with a higher number than `seq`, with any outcome, but without dry runs.
+    pub fn tag_writes_since(&self, seq: u64) -> Slice {
+        self.writes_since(seq, CallRecord::writes_tags)
+    }
+
+    fn writes_since(&self, seq: u64, is_wanted: fn(&CallRecord) -> bool) -> Slice {
         let state = self.state();
-        let calls = state.mutations.since(seq).cloned().collect();
+        let calls = state.mutations.since(seq).filter(|record| is_wanted(record)).cloned().collect();
         Slice { calls, complete: state.mutations.dropped_seq <= seq }
     }
 

@@ -58,7 +58,7 @@ pub struct CallRecord {
     pub action: String,
     /// The parameters without `Action` and `Version`.
     pub params: BTreeMap<String, String>,
-    /// Whether the action changes something and is not a dry run.
+    /// Whether the action changes more than tags, and is not a dry run.
     pub mutating: bool,
     pub outcome: Outcome,
     pub reply: Reply,
@@ -76,6 +76,11 @@ impl CallRecord {
     /// Whether the record can't change any more.
     pub fn is_settled(&self) -> bool {
         self.reply != Reply::Pending && self.outcome != Outcome::Pending && !self.late
+    }
+
+    /// Whether it is a `CreateTags` that is not a dry run.
+    pub fn writes_tags(&self) -> bool {
+        self.action == "CreateTags" && self.param("DryRun") != Some("true")
     }
 
     /// The value of a parameter.

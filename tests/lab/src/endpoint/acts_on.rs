@@ -16,6 +16,10 @@ fn ids(request: &Request) -> Vec<(IdKind, &String)> {
             let instances = request.params.iter().filter(|(name, _)| name.starts_with("InstanceId."));
             instances.map(|(_, id)| (IdKind::Instance, id)).collect()
         }
+        "CreateTags" => {
+            let resources = request.params.iter().filter(|(name, _)| name.starts_with("ResourceId."));
+            resources.map(|(_, id)| (IdKind::RouteTable, id)).collect()
+        }
         "DescribeInstanceAttribute" => param(IdKind::Instance, "InstanceId").collect(),
         "ModifyNetworkInterfaceAttribute" | "AssignPrivateIpAddresses" => interface.collect(),
         "AssociateAddress" => param(IdKind::Allocation, "AllocationId").chain(interface).collect(),
@@ -26,12 +30,18 @@ fn ids(request: &Request) -> Vec<(IdKind, &String)> {
 /// The resources in the parameters, with their tags. Calls without an id affect `*`, which has no tags.
 pub(super) fn resources(request: &Request, world: &World) -> Vec<Resource> {
     let ids = ids(request);
+    let keys = request.params.iter().filter(|(name, _)| name.starts_with("Tag.") && name.ends_with(".Key"));
+    let new_keys: Vec<_> = keys.map(|(_, key)| key.clone()).collect();
     if ids.is_empty() {
-        return vec![Resource { id: "*".to_owned(), tags: BTreeMap::new() }];
+        return vec![Resource { id: "*".to_owned(), tags: BTreeMap::new(), new_keys }];
     }
     let account = request.account(world);
     ids.into_iter()
-        .map(|(_, id)| Resource { id: id.clone(), tags: world.tags(id, account).clone() })
+        .map(|(_, id)| Resource {
+            id: id.clone(),
+            tags: world.tags(id, account).clone(),
+            new_keys: new_keys.clone(),
+        })
         .collect()
 }
 

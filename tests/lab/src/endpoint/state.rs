@@ -82,8 +82,8 @@ impl Shared {
         let result = edit(&mut timeline.world, Act { now_ms, cause });
         timeline.world.plan_recoveries(now_ms);
         let by_edit = timeline.world.take_changes();
-        // Manual edits can change a describe without a reported change, for example an impairment.
-        if !by_time.is_empty() || !by_edit.is_empty() || cause == Cause::Hand {
+        // An edit can change a describe without a reported change, for example an impairment or a tag.
+        if !by_time.is_empty() || !by_edit.is_empty() || cause != Cause::Time {
             timeline.history.remember(now_ms, &timeline.world);
         }
         for change in by_time.iter().chain(&by_edit) {

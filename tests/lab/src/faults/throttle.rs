@@ -18,6 +18,7 @@ fn pace(action: &str, small: bool) -> Pace {
     let (tokens, per_second) = match action {
         "StartInstances" => (5, 2),
         "ModifyNetworkInterfaceAttribute" => (100, 5),
+        "CreateTags" => (100, 10),
         _ if small => (50, 10),
         action if action.starts_with("Describe") => (100, 20),
         _ => (50, 5),

@@ -7,6 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The condition key for a tag of the resource.
 const RESOURCE_TAG: &str = "aws:ResourceTag/";
 
+/// The condition key for the keys of the tags that a call sets.
+const TAG_KEYS: &str = "aws:TagKeys";
+
+/// The only resource besides `*` that an action of EC2 may name.
+const ROUTE_TABLES: &str = "arn:*:ec2:*:*:route-table/*";
+
 /// Whoever starts an instance needs this action for the key of its volumes.
 pub(super) const USE_KEYS: &str = "kms:CreateGrant";
 
@@ -34,12 +40,12 @@ pub enum DocumentError {
     Action(String),
     /// An unsupported condition.
     #[error(
-        "the IAM policy has a condition on `{0}`. Only aws:ResourceTag/KEY and kms:GrantIsForAWSResource are supported"
+        "the IAM policy has a condition on `{0}`. Only aws:ResourceTag/KEY, aws:TagKeys and kms:GrantIsForAWSResource are supported"
     )]
     Condition(String),
     /// An unsupported resource.
     #[error(
-        "the IAM policy has the resource `{0}`. Only `*` is supported, and a list of keys for `kms:CreateGrant` or of roles for `sts:AssumeRole`"
+        "the IAM policy has the resource `{0}`. Only `*` and `{ROUTE_TABLES}` are supported, and a list of keys for `kms:CreateGrant` or of roles for `sts:AssumeRole`"
     )]
     Resource(String),
 }
@@ -89,6 +95,11 @@ impl Resource {
         matches!(self, Self::One(one) if one == "*")
     }
 
+    /// Whether it covers the resource of EC2 with this id.
+    fn covers(&self, id: &str) -> bool {
+        self.is_everything() || self.names() == [ROUTE_TABLES] && id.starts_with("rtb-")
+    }
+
     fn names(&self) -> &[String] {
         match self {
             Self::One(one) => std::slice::from_ref(one),
@@ -104,6 +115,35 @@ struct Condition {
     string_equals: BTreeMap<String, String>,
     #[serde(default)]
     bool: BTreeMap<String, String>,
+    #[serde(default, rename = "ForAllValues:StringEquals")]
+    for_all_values: BTreeMap<String, Vec<String>>,
+    #[serde(default)]
+    null: BTreeMap<String, Absent>,
+}
+
+/// Whether a request must lack a condition key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Absent {
+    True,
+    False,
+}
+
+impl Condition {
+    fn holds(&self, resource: &super::Resource) -> bool {
+        let has_tags = self.string_equals.iter().all(|(key, value)| {
+            key.strip_prefix(RESOURCE_TAG).is_some_and(|key| resource.tags.get(key) == Some(value))
+        });
+
+        // As in IAM, this also holds for a call that sets no tags.
+        let sets_only_listed_keys = self
+            .for_all_values
+            .values()
+            .all(|listed| resource.new_keys.iter().all(|key| listed.contains(key)));
+
+        let absent = if resource.new_keys.is_empty() { Absent::True } else { Absent::False };
+        has_tags && sets_only_listed_keys && self.null.values().all(|wanted| *wanted == absent)
+    }
 }
 
 impl IamPolicy {
@@ -125,8 +165,16 @@ impl IamPolicy {
             if let Some(key) = statement.condition.string_equals.keys().find(foreign) {
                 return Err(DocumentError::Condition(key.clone()));
             }
+            let mut of_keys =
+                statement.condition.for_all_values.keys().chain(statement.condition.null.keys());
+            if let Some(key) = of_keys.find(|key| *key != TAG_KEYS) {
+                return Err(DocumentError::Condition(key.clone()));
+            }
             let may_name = statement.action.iter().all(|action| NOT_EC2.contains(&action.as_str()));
-            if !may_name && !statement.resource.is_everything() {
+            if !may_name
+                && !statement.resource.is_everything()
+                && statement.resource.names() != [ROUTE_TABLES]
+            {
                 return Err(DocumentError::Resource(statement.resource.names().join(", ")));
             }
             let unknown = |(key, value): &(&String, &String)| *key != FOR_SERVICES || *value != "true";
@@ -177,13 +225,12 @@ impl IamPolicy {
         })
     }
 
-    /// Whether a statement allows the action (without `ec2:`) on a resource with these tags. A resource that doesn't exist has no tags.
-    pub(super) fn allows(&self, action: &str, tags: &BTreeMap<String, String>) -> bool {
+    /// Whether a statement allows the action (without `ec2:`) on a resource. A resource that doesn't exist has no tags.
+    pub(super) fn allows(&self, action: &str, resource: &super::Resource) -> bool {
         self.statement.iter().any(|statement| {
             statement.action.iter().any(|pattern| matches(pattern, action))
-                && statement.condition.string_equals.iter().all(|(key, value)| {
-                    key.strip_prefix(RESOURCE_TAG).is_some_and(|key| tags.get(key) == Some(value))
-                })
+                && statement.resource.covers(&resource.id)
+                && statement.condition.holds(resource)
         })
     }
 }
@@ -209,8 +256,9 @@ mod tests {
         )
     }
 
-    fn tags(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    fn tags(pairs: &[(&str, &str)]) -> crate::iam::Resource {
+        let tags = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        crate::iam::Resource { tags, ..Default::default() }
     }
 
     #[test]

@@ -49,11 +49,13 @@ pub struct Uses {
 }
 
 /// A resource that a call affects.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Resource {
     /// The id. `*` for calls without a specific resource.
     pub id: String,
     pub tags: BTreeMap<String, String>,
+    /// The keys of the tags that the call gives it.
+    pub new_keys: Vec<String>,
 }
 
 impl Default for Roles {
@@ -124,7 +126,7 @@ impl Roles {
         let refused = match by_key.get(access_key).unwrap_or(others) {
             Role::Everything => return Ok(()),
             Role::Nothing => return Err(Refusal::not_allowed(access_key, action, "*")),
-            Role::Only(policy) => resources.iter().find(|it| !policy.allows(action, &it.tags)),
+            Role::Only(policy) => resources.iter().find(|resource| !policy.allows(action, resource)),
         };
         if let Some(resource) = refused {
             uses.refused.insert(action.to_owned());
@@ -143,7 +145,11 @@ mod tests {
 
     fn resource(id: &str, tagged: bool) -> Resource {
         let tag = ("route-arbiter".to_owned(), "vpn".to_owned());
-        Resource { id: id.to_owned(), tags: tagged.then_some(tag).into_iter().collect() }
+        Resource {
+            id: id.to_owned(),
+            tags: tagged.then_some(tag).into_iter().collect(),
+            new_keys: Vec::new(),
+        }
     }
 
     #[test]

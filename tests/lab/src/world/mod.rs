@@ -17,6 +17,8 @@ mod refusal;
 mod replacement;
 mod route;
 mod routing;
+mod subnet;
+mod tags;
 
 pub use addresses::{ADDRESS_TABLE, AddressHolder, Allocation};
 pub use change::{Act, Cause, Change, What};
@@ -33,6 +35,7 @@ pub use reference::{
 };
 pub use refusal::{IdKind, Refusal};
 pub use route::{Association, Destination, Origin, Route, RouteTable, Target};
+pub use subnet::Subnet;
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,6 +96,7 @@ pub struct World {
     pub started_wall_ms: u64,
     pub timings: Timings,
     pub tables: BTreeMap<String, RouteTable>,
+    pub subnets: BTreeMap<String, Subnet>,
     pub instances: BTreeMap<String, Instance>,
     pub interfaces: BTreeMap<String, Interface>,
     /// Ids of gateways, VPC peering connections and endpoints that are attached to the VPC. They have no other state. For EC2, a transit
@@ -124,6 +128,7 @@ impl World {
             started_wall_ms: 0,
             timings: Timings::default(),
             tables: BTreeMap::new(),
+            subnets: BTreeMap::new(),
             instances: BTreeMap::new(),
             interfaces: BTreeMap::new(),
             gateways: BTreeSet::new(),

@@ -56,6 +56,8 @@ impl World {
                 table: TABLE_1,
                 private: ("private-1", "subnet-0a3c4d5e6f708192a"),
                 public: "subnet-0a1b2c3d4e5f60718",
+                public_cidr: "172.16.1.0/24",
+                private_cidr: "172.16.3.0/24",
                 gateway: ("strongswan-1", INSTANCE_1, INTERFACE_1, "172.16.1.157"),
                 elastic_ip: (ELASTIC_IP_1, "0a5f4e3d2c1b0a987"),
             },
@@ -64,6 +66,8 @@ impl World {
                 table: TABLE_2,
                 private: ("private-2", "subnet-0b4d5e6f708192a3b"),
                 public: "subnet-0b2c3d4e5f6071829",
+                public_cidr: "172.16.2.0/24",
+                private_cidr: "172.16.4.0/24",
                 gateway: ("strongswan-2", INSTANCE_2, INTERFACE_2, "172.16.2.126"),
                 elastic_ip: (ELASTIC_IP_2, "0b6f5e4d3c2b1a098"),
             },
@@ -114,12 +118,17 @@ struct Zone {
     table: &'static str,
     private: (&'static str, &'static str),
     public: &'static str,
+    public_cidr: &'static str,
+    private_cidr: &'static str,
     gateway: (&'static str, &'static str, &'static str, &'static str),
     elastic_ip: (&'static str, &'static str),
 }
 
 impl Zone {
     fn build(&self, world: &mut World) {
+        world.add_subnet(self.public, self.name, self.public_cidr);
+        world.add_subnet(self.private.1, self.name, self.private_cidr);
+
         let (gateway, instance, interface, address) = self.gateway;
         let mut row = Instance::running(instance, self.name, self.public, address);
         row.tags = tagged(gateway);

@@ -181,6 +181,8 @@ pub enum IdKind {
     Allocation,
     /// `vol-…`
     Volume,
+    /// `subnet-…`
+    Subnet,
 }
 
 impl IdKind {
@@ -196,6 +198,7 @@ impl IdKind {
             Self::Endpoint => "vpce-",
             Self::Allocation => "eipalloc-",
             Self::Volume => "vol-",
+            Self::Subnet => "subnet-",
         }
     }
 
@@ -211,6 +214,7 @@ impl IdKind {
             Self::Endpoint => "VpcEndpoint ID",
             Self::Allocation => "allocation ID",
             Self::Volume => "volume",
+            Self::Subnet => "subnet ID",
         }
     }
 
@@ -226,6 +230,7 @@ impl IdKind {
             Self::Endpoint => "InvalidVpcEndpointId.NotFound",
             Self::Allocation => "InvalidAllocationID.NotFound",
             Self::Volume => "InvalidVolume.NotFound",
+            Self::Subnet => "InvalidSubnetID.NotFound",
         }
     }
 
@@ -242,6 +247,7 @@ impl IdKind {
             Self::Endpoint => "InvalidVpcEndpointId.Malformed",
             Self::Allocation => "InvalidAllocationID.Malformed",
             Self::Volume => "InvalidVolumeID.Malformed",
+            Self::Subnet => "InvalidSubnetID.Malformed",
         }
     }
 

@@ -240,3 +240,17 @@ async fn a_question_mark_is_one_character_or_none_unless_it_is_escaped() {
         assert_eq!(call(endpoint.addr(), &form).await.elements("vpcId").len(), tables, "{pattern}");
     }
 }
+
+#[tokio::test]
+async fn subnets_are_described_by_their_vpc() {
+    let endpoint = start(|_| {}).await;
+    let vpc = endpoint.world().snapshot().vpc;
+    let form = "Action=DescribeSubnets&Filter.1.Name=vpc-id&Filter.1.Value.1=";
+
+    let answer = call(endpoint.addr(), &format!("{form}{vpc}")).await;
+    let networks = ["172.16.1.0/24", "172.16.3.0/24", "172.16.2.0/24", "172.16.4.0/24"];
+    assert_eq!(answer.elements("cidrBlock"), networks);
+
+    let answer = call(endpoint.addr(), &format!("{form}vpc-12345678")).await;
+    assert_eq!((answer.status, answer.element("subnetId")), (200, None));
+}

@@ -9,3 +9,4 @@ mod faulty;
 mod mutate;
 mod permissions;
 mod recovery;
+mod tags;

@@ -26,7 +26,7 @@ fn of_nodes() -> IamPolicy {
 }
 
 /// One call for each action in the nodes' policy.
-fn calls() -> [(&'static str, String); 10] {
+fn calls() -> [(&'static str, String); 11] {
     [
         ("ec2:DescribeRouteTables", "Action=DescribeRouteTables".to_owned()),
         ("ec2:DescribeInstances", "Action=DescribeInstances".to_owned()),
@@ -41,6 +41,7 @@ fn calls() -> [(&'static str, String); 10] {
         ("ec2:ReplaceRoute", replace(INTERFACE_1)),
         ("ec2:StopInstances", format!("Action=StopInstances&InstanceId.1={INSTANCE_1}")),
         ("ec2:StartInstances", format!("Action=StartInstances&InstanceId.1={INSTANCE_2}")),
+        ("ec2:CreateTags", format!("Action=CreateTags&ResourceId.1={TABLE_1}&Tag.1.Key=route-arbiter-owner")),
     ]
 }
 

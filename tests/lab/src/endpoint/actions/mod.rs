@@ -7,6 +7,7 @@ mod mutate;
 mod route_tables;
 mod select;
 mod spot_requests;
+mod subnets;
 mod volumes;
 
 use super::args::Args;
@@ -15,8 +16,8 @@ use crate::world::{Act, Instance, Refusal, World};
 pub(super) use mutate::Mutation;
 use select::Query;
 
-/// All actions, and whether each changes something.
-const ACTIONS: [(&str, bool); 15] = [
+/// All actions, and whether each changes a route, an address, an instance or an interface.
+const ACTIONS: [(&str, bool); 17] = [
     ("DescribeRouteTables", false),
     ("DescribeInstances", false),
     ("DescribeInstanceStatus", false),
@@ -25,6 +26,8 @@ const ACTIONS: [(&str, bool); 15] = [
     ("DescribeVolumes", false),
     ("DescribeSpotInstanceRequests", false),
     ("DescribeAddresses", false),
+    ("DescribeSubnets", false),
+    ("CreateTags", false),
     ("ReplaceRoute", true),
     ("CreateRoute", true),
     ("AssociateAddress", true),
@@ -34,7 +37,7 @@ const ACTIONS: [(&str, bool); 15] = [
     ("ModifyNetworkInterfaceAttribute", true),
 ];
 
-/// Whether the action changes something. False for unknown actions.
+/// Whether the action changes more than tags. False for unknown actions.
 pub(super) fn is_mutating(action: &str) -> bool {
     ACTIONS.iter().any(|(name, mutating)| *name == action && *mutating)
 }
@@ -55,6 +58,7 @@ pub(super) enum Look {
     InstanceAttribute { instance: String, attribute: String },
     Interfaces(Query),
     Volumes(Query),
+    Subnets(Query),
     SpotRequests(Vec<String>),
     Addresses { query: Query, public_ips: Vec<String> },
 }
@@ -72,6 +76,8 @@ pub(super) fn prepare(action: &str, args: &mut Args) -> Result<Prepared, Refusal
             Prepared::Look(Look::SpotRequests(args.list("SpotInstanceRequestId")?))
         }
         "DescribeAddresses" => Prepared::Look(addresses::read(args)?),
+        "DescribeSubnets" => Prepared::Look(Look::Subnets(subnets::read(args)?)),
+        "CreateTags" => Prepared::Change(mutate::read_tags(args)?),
         "ReplaceRoute" => Prepared::Change(mutate::read_route(args, true)?),
         "CreateRoute" => Prepared::Change(mutate::read_route(args, false)?),
         "AssociateAddress" => Prepared::Change(mutate::read_association(args)?),
@@ -99,6 +105,7 @@ impl Look {
             }
             Self::Interfaces(query) => interfaces::show(query, world, account),
             Self::SpotRequests(ids) => spot_requests::show(ids, world, account),
+            Self::Subnets(query) => subnets::show(query, world, account),
             Self::Volumes(query) => volumes::show(query, world, account),
             Self::Addresses { query, public_ips } => addresses::show(query, public_ips, world, account),
         }
@@ -111,6 +118,7 @@ impl Look {
             | Self::Instances(query)
             | Self::Interfaces(query)
             | Self::Volumes(query)
+            | Self::Subnets(query)
             | Self::Addresses { query, .. }
             | Self::InstanceStatus { query, .. } => query.needs_zone(zone, world),
             Self::InstanceAttribute { instance, .. } => world.zone_of(instance) == Some(zone),
@@ -127,6 +135,7 @@ impl Look {
             Self::RouteTables(query)
             | Self::Instances(query)
             | Self::Interfaces(query)
+            | Self::Subnets(query)
             | Self::Volumes(query) => query.is_filtered(),
             Self::InstanceStatus { query, .. } => query.is_filtered(),
             Self::Addresses { .. } | Self::InstanceAttribute { .. } => true,

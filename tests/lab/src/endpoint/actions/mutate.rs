@@ -4,6 +4,7 @@ use super::instances;
 use crate::endpoint::args::Args;
 use crate::endpoint::xml::Xml;
 use crate::world::{Act, Destination, IdKind, Refusal, StopRequest, Target, Transition, World};
+use std::collections::BTreeMap;
 
 /// A valid change. It can be tried on a copy of the world, and applied later.
 #[derive(Debug, Clone)]
@@ -41,6 +42,11 @@ pub(in crate::endpoint) enum Mutation {
     SourceDestCheck {
         interface: String,
         on: bool,
+    },
+    /// EC2 tags any resource, and the endpoint only route tables.
+    Tag {
+        tables: Vec<String>,
+        tags: BTreeMap<String, String>,
     },
 }
 
@@ -166,6 +172,26 @@ pub(super) fn read_interface(args: &mut Args) -> Result<Mutation, Refusal> {
     Ok(Mutation::SourceDestCheck { interface, on })
 }
 
+pub(super) fn read_tags(args: &mut Args) -> Result<Mutation, Refusal> {
+    let tables = args.ids("ResourceId", IdKind::RouteTable)?;
+    if tables.is_empty() {
+        return Err(Refusal::missing_parameter("resourceIdSet"));
+    }
+
+    let mut tags = BTreeMap::new();
+    for index in 1.. {
+        let Some(key) = args.take(&format!("Tag.{index}.Key")) else { break };
+        let value = args.take(&format!("Tag.{index}.Value")).unwrap_or_default();
+        if tags.insert(key, value).is_some() {
+            return Err(Refusal::invalid_value("Duplicate tag key specified."));
+        }
+    }
+    if tags.is_empty() {
+        return Err(Refusal::missing_parameter("tagSet"));
+    }
+    Ok(Mutation::Tag { tables, tags })
+}
+
 pub(super) fn apply(mutation: &Mutation, world: &mut World, act: Act) -> Result<Xml, Refusal> {
     let mut xml = Xml::default();
     match mutation {
@@ -199,6 +225,10 @@ pub(super) fn apply(mutation: &Mutation, world: &mut World, act: Act) -> Result<
         }
         Mutation::SourceDestCheck { interface, on } => {
             world.set_source_dest_check(act, interface, *on)?;
+            xml.flag("return", true);
+        }
+        Mutation::Tag { tables, tags } => {
+            world.create_tags(tables, tags)?;
             xml.flag("return", true);
         }
     }
