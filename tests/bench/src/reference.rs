@@ -106,13 +106,13 @@ impl Case {
             let (tunnel, host) = (self.tunnels[number - 1], self.hosts[number - 1]);
             let subject = format!("path = \"tunnel-{number}\"");
             text +=
-                &Self::probe(&format!("tunnel-{number}"), &subject, tunnel, loopback(1, number), "required");
+                &self.probe(&format!("tunnel-{number}"), &subject, tunnel, loopback(1, number), "required");
             let subject = format!("gateway = \"{node}\"");
-            text += &Self::probe(node, &subject, host, loopback(2, number), "required");
+            text += &self.probe(node, &subject, host, loopback(2, number), "required");
         }
         for number in 0..self.more_probes {
             let (name, at) = (format!("behind-{number:04}"), loopback(3, number));
-            text += &Self::probe(&name, "path = \"tunnel-1\"", self.tunnels[0], at, "advisory");
+            text += &self.probe(&name, "path = \"tunnel-1\"", self.tunnels[0], at, "advisory");
         }
         if self.routes <= 2 {
             return text + &example_sections(&["[[route]]"]);
@@ -126,14 +126,21 @@ impl Case {
         text
     }
 
-    fn probe(name: &str, subject: &str, watched: ProbeTarget, icmp: Ipv4Addr, role: &str) -> String {
+    fn probe(&self, name: &str, subject: &str, watched: ProbeTarget, icmp: Ipv4Addr, role: &str) -> String {
         let (kind, target): (_, IpAddr) = match watched {
             ProbeTarget::Icmp => ("kind = \"icmp\"".to_owned(), icmp.into()),
-            ProbeTarget::Tcp(at) => (format!("kind = \"tcp\"\nport = {}", at.port()), at.ip()),
+            ProbeTarget::Tcp(at) => {
+                (format!("kind = \"tcp\"\nport = {}", at.port()) + self.times_of_ping(), at.ip())
+            }
         };
         format!(
             "\n[[probe]]\nname = \"{name}\"\n{subject}\ntarget = \"{target}\"\n{kind}\nrole = \"{role}\"\n"
         )
+    }
+
+    /// A TCP probe stands in for a ping here, so it is sent as often.
+    fn times_of_ping(&self) -> &'static str {
+        if self.profile == "fast" { "\ninterval = \"20ms\"\nfall = 4" } else { "\ninterval = \"100ms\"" }
     }
 
     /// The name and the table of each additional route.
