@@ -213,7 +213,7 @@ const USED_BY_ONE: &[(&str, &str, &str)] = &[
 ];
 
 /// The core has no I/O, clock or randomness, and no dependency that would give it access to them.
-const CORE_USES: &[&str] = &["serde", "thiserror"];
+const CORE_USES: &[&str] = &["base64", "fnv", "serde", "thiserror"];
 
 struct Edge {
     from: String,
