@@ -119,7 +119,9 @@ impl IdentityFolder {
     pub fn store(&self, welcome: &Welcome, is_founding: bool) -> anyhow::Result<()> {
         let files = self.files();
         write(&files.ca, &(read(&files.certificate)? + &welcome.authorities))?;
-        ListFile { is_founding, is_joining: welcome.is_formed, list: welcome.access.clone() }.write(&self.0)
+
+        let list = welcome.access.clone();
+        ListFile { is_founding, is_joining: welcome.is_formed, was_in_log: false, list }.write(&self.0)
     }
 
     /// Keeps a token by which nodes that this directory does not know can prove themselves.

@@ -16,6 +16,9 @@ pub struct ListFile {
     /// This node has used a token of a formed cluster, and has not got its log yet. Until then it helps to form no other cluster.
     #[serde(default)]
     pub is_joining: bool,
+    /// The list is from the log of a cluster, which may have revoked anybody since. Another cluster must not take it on trust.
+    #[serde(default)]
+    pub was_in_log: bool,
     pub list: AccessList,
 }
 

@@ -76,6 +76,7 @@ const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
     ("slowness", GroupedBy::Subject, &[Code::DiskSlow, Code::ProcessorShort]),
     ("moves", GroupedBy::Subject, &[Code::Frozen, Code::Flapping]),
     ("drift", GroupedBy::Subject, &[Code::DriftWar, Code::Drift]),
+    ("ownership", GroupedBy::Cluster, &[Code::ClaimedByOther]),
     ("certificate", GroupedBy::Subject, &[Code::CertificateOver, Code::CertificateEnds]),
     ("clocks", GroupedBy::Cluster, &[Code::ClocksDiffer]),
     // A link has two ends.
@@ -88,6 +89,7 @@ const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
 
 /// What can be wrong with a gateway, and what this does to its routes.
 const OF_GATEWAYS: &[Code] = &[
+    Code::NodeRevoked,
     Code::InstanceTerminated,
     Code::SourceDestCheck,
     Code::InterfaceDetached,
@@ -140,7 +142,10 @@ const CONSEQUENCES: &[(&[Code], &[Code])] = &[
     (&[Code::TablesUnselected], &[Code::ProviderUnreachable, Code::ProviderFailing]),
     (&[Code::CallNotSent], &[Code::ProviderUnreachable, Code::DiskSlow, Code::ProcessorShort]),
     (&[Code::HostUnread], &[Code::NodeSilent]),
-    (&[Code::NoLeader, Code::NotInOffice, Code::QuorumAtRisk], &[Code::NodeSilent, Code::NotStoring]),
+    (
+        &[Code::NoLeader, Code::NotInOffice, Code::QuorumAtRisk],
+        &[Code::NodeRevoked, Code::NodeSilent, Code::NotStoring],
+    ),
 ];
 
 /// Every alarm is in exactly one problem. The most urgent problem comes first, and stopped traffic before all.

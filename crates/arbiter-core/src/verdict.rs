@@ -31,7 +31,7 @@ pub const BLIP_MS: u64 = 2_000;
 /// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better viability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Viability {
-    /// `Down`, and no packet can pass: its gateway is `Down`, or does not forward.
+    /// `Down`, and no packet can or may pass: its gateway is `Down`, does not forward, or is revoked.
     Dead,
     /// `Down` by its probes. Packets may pass all the same, if only the probed host is dead.
     Failing,
@@ -597,11 +597,13 @@ pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_m
 pub mod bgp;
 mod fresh;
 pub mod line;
+mod revoked;
 pub mod route;
 mod undecided;
 
 pub use fresh::{Freshness, STARTS_WITHIN_MS, freshness, is_down, is_in_touch};
 pub use line::{Caveat, Grade, Trouble};
+pub use revoked::revoked;
 
 pub use undecided::undecided;
 

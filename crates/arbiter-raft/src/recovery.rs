@@ -16,6 +16,7 @@ use crate::record::{self, LOG, meta_key};
 use crate::settings::system_random;
 use crate::store::{Store, StoreError};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Vote, entry_id, log_id};
+use arbiter_core::access::AccessList;
 use arbiter_core::ids::{ClusterId, Fingerprint, Incarnation, NodeId};
 use arbiter_core::state::{ClusterState, Recovery};
 use arbiter_core::time::UnixMs;
@@ -88,6 +89,8 @@ pub struct Decision {
     pub address: String,
     /// Its key, if it has got one by a token.
     pub key: Option<Fingerprint>,
+    /// Its copy of the access list. `None` without TLS.
+    pub copy: Option<AccessList>,
 }
 
 impl Decision {
@@ -104,6 +107,7 @@ impl Decision {
             incarnation: Incarnation(system_random()?),
             address: address.to_owned(),
             key: None,
+            copy: None,
         })
     }
 }
@@ -189,6 +193,7 @@ impl Survivor {
             incarnation: decision.incarnation,
             cluster_id: decision.cluster_id.clone(),
             key: decision.key.clone(),
+            copy: decision.copy.clone(),
             addresses,
             by: decision.by.clone(),
             wall_ms: decision.wall_ms,

@@ -3,7 +3,7 @@
 use crate::identity::{Identity, Who};
 use crate::refusal::{RefusalReason, Refused};
 use crate::verify::{self, TlsSide};
-use arbiter_core::access::AccessList;
+use arbiter_core::access::{AccessList, Role};
 use arbiter_core::ids::Fingerprint;
 use arbiter_core::time::UnixMs;
 use rustls::RootCertStore;
@@ -43,9 +43,25 @@ impl Shown {
     fn is_listed(&self, who: &Who, list: &AccessList) -> bool {
         match who {
             Who::Node(node) => list.nodes.get(node) == Some(&self.fingerprint),
-            Who::Person { role, name } => list.has_person(name, *role, &self.fingerprint),
+            Who::Person { role, name } => {
+                list.has_person(name, *role, &self.fingerprint) || self.was_listed(*role, name, list)
+            }
             Who::Guest => false,
         }
+    }
+
+    /// Whether it was on the list before a recovery. Its holder gets through the handshake, to be told why every call is refused.
+    fn was_listed(&self, role: Role, name: &str, list: &AccessList) -> bool {
+        list.unconfirmed_person(name)
+            .is_some_and(|person| person.role == role && person.certificate == self.fingerprint)
+    }
+
+    /// Whether this person's certificate is from before a recovery, and root has not confirmed it.
+    pub fn is_unconfirmed(&self, role: Role, name: &str, list: &AccessList) -> bool {
+        if list.has_person(name, role, &self.fingerprint) {
+            return false;
+        }
+        self.was_listed(role, name, list) || list.has_unconfirmed_certificate(name, self.valid_from)
     }
 
     /// Whether its holder, who belongs to the list's cluster, was removed after it was made, and has not used a token for it since.

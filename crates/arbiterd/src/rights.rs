@@ -2,11 +2,12 @@
 //!
 //! It needs certificates. Without TLS no caller is identified, and every client that reaches the port may make every call.
 
+use arbiter_core::access::{AccessChange, is_name_of_root};
 use arbiter_core::state::ClusterState;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_raft::network::CertifiedNode;
-use arbiter_tls::{Caller, Identity, Role, SharedAccess, Who};
+use arbiter_tls::{Caller, Identity, Role, SharedAccess, Shown, Who};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::sync::watch;
@@ -28,7 +29,8 @@ pub enum Right {
     Token,
 }
 
-/// Root on a node may make these calls, too: in case the last admin has lost their key, and to ask before it patches its host.
+/// Root on a node may make these calls, too: in case the last admin has lost their key, and to ask before it patches its host. [`author`] and
+/// [`may_change_access`] say with which requests.
 const OF_ROOT: [&str; 2] = ["/arbiter.v1.Admin/ChangeAccess", "/arbiter.v1.Admin/Operate"];
 
 /// Every call that there is, and who may make it.
@@ -48,6 +50,7 @@ pub const RIGHTS: &[(&str, Right)] = &[
     ("/arbiter.v1.Admin/ChangeAccess", Right::Person(Role::Admin)),
     ("/arbiter.v1.AccessPeer/Fetch", Right::Node),
     ("/arbiter.v1.AccessPeer/Propose", Right::Node),
+    ("/arbiter.v1.StatusPort/View", Right::Node),
     ("/arbiter.v1.Join/Prove", Right::Token),
     ("/arbiter.v1.Join/Redeem", Right::Token),
     ("/arbiter.v1.Assignments/Watch", Right::Listener),
@@ -156,6 +159,13 @@ impl Authorization {
             return Err("its access was revoked".to_owned());
         }
 
+        if let Who::Person { role, name } = &identity.who
+            && let Some(shown) = &caller.certificate
+            && right != Right::Token
+        {
+            self.check_person(*role, name, shown)?;
+        }
+
         // Raft itself refuses a node without a say, and its answer tells the node why.
         if !path.starts_with("/arbiter.v1.RaftPeer/")
             && let Who::Node(node) = identity.who
@@ -164,6 +174,52 @@ impl Authorization {
         }
         authorize(right, identity, &self.cluster)
     }
+
+    fn check_person(&self, role: Role, name: &str, shown: &Shown) -> Result<(), String> {
+        if is_name_of_root(name) {
+            return Err("this name is reserved for root on a node".to_owned());
+        }
+        if shown.is_unconfirmed(role, name, &self.access.borrow()) {
+            return Err(unconfirmed(name));
+        }
+        Ok(())
+    }
+}
+
+/// Why this person is refused after a recovery, and what to do.
+pub(crate) fn unconfirmed(name: &str) -> String {
+    format!(
+        "the cluster was recovered, and may have missed a revocation. Root on the recovered node lets this person in again: `sudo arbiterctl \
+         access confirm {name}`"
+    )
+}
+
+/// Root on a node has the command `access`, and none of the others that change the access list. Only root confirms.
+pub(crate) fn may_change_access(by: &str, change: &AccessChange) -> Result<(), Status> {
+    let is_root = is_name_of_root(by);
+    let is_allowed = match change {
+        AccessChange::Confirm { .. } if !is_root => {
+            return Err(Status::permission_denied(
+                "only root on a node can confirm: run this there with `sudo`; nothing was done",
+            ));
+        }
+        AccessChange::Confirm { .. } | AccessChange::Revoke { .. } | AccessChange::RevokeNode { .. } => true,
+        AccessChange::Invite(invitation) => !is_root || invitation.grantee.person().is_some(),
+        AccessChange::KeepNodes
+        | AccessChange::SetSecret { .. }
+        | AccessChange::Redeem { .. }
+        | AccessChange::Keep { .. }
+        | AccessChange::Restore(_) => !is_root,
+    };
+    if is_allowed { Ok(()) } else { Err(lacks_role(by, Role::Viewer, Role::Admin)) }
+}
+
+fn lacks_role(name: &str, role: Role, needed: Role) -> Status {
+    Status::permission_denied(format!(
+        "`{name}` has the role `{}`, and this needs the role `{}`; nothing was done",
+        role.name(),
+        needed.name()
+    ))
 }
 
 impl<S> Layer<S> for Authorization {
@@ -266,14 +322,7 @@ pub(crate) fn author(request: &Request<v1::OperateRequest>) -> Result<String, St
     }
 
     match operation.as_ref().map(role_for) {
-        Some(needed) if role < needed => {
-            let message = format!(
-                "`{name}` has the role `{}`, and this needs the role `{}`; nothing was done",
-                role.name(),
-                needed.name()
-            );
-            Err(Status::permission_denied(message))
-        }
+        Some(needed) if role < needed => Err(lacks_role(name, role, needed)),
         _ => Ok(name.to_owned()),
     }
 }

@@ -269,6 +269,7 @@ fn recover(state: &mut ClusterState, survivor: usize) {
         incarnation: Incarnation(index.0),
         cluster_id: ClusterId(format!("recovered-{index}")),
         key: None,
+        copy: None,
         addresses: BTreeMap::new(),
         by: String::new(),
         wall_ms: UnixMs(0),

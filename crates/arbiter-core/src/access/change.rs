@@ -29,6 +29,11 @@ pub enum AccessChange {
     RevokeNode {
         node: NodeId,
     },
+    /// Root lets these count again after a recovery. Since rules version 10.
+    Confirm {
+        people: Vec<String>,
+        nodes: Vec<NodeId>,
+    },
     KeepNodes,
     /// A node has another certificate now. `None`: one of a foreign authority.
     Keep {
@@ -51,6 +56,7 @@ pub enum AccessEvent {
     Joined(Grantee),
     Revoked { name: String },
     NodeRevoked { node: NodeId },
+    Confirmed { people: Vec<String>, nodes: Vec<NodeId> },
     KeepsNodes,
     NewCertificate { node: NodeId },
     SecretChanged { name: String },
@@ -90,6 +96,7 @@ impl AccessList {
                 self.dismiss(*node);
                 return Ok(Some(AccessEvent::NodeRevoked { node: *node }));
             }
+            AccessChange::Confirm { people, nodes } => self.confirm(people, nodes)?,
             AccessChange::KeepNodes => {
                 (!std::mem::replace(&mut self.keeps_nodes, true)).then_some(AccessEvent::KeepsNodes)
             }
@@ -133,13 +140,33 @@ impl AccessList {
         }
 
         let certificate = certificate.clone();
-        match &invitation.grantee {
-            Grantee::Node(node) => drop(self.nodes.insert(*node, certificate)),
+        let grantee = invitation.grantee.clone();
+        match &grantee {
+            Grantee::Node(node) => {
+                self.forget_unconfirmed_node(*node);
+                self.nodes.insert(*node, certificate);
+            }
             Grantee::Person { name, role } => {
-                drop(self.people.insert(name.clone(), Person { role: *role, certificate }))
+                self.forget_unconfirmed_person(name);
+                self.people.insert(name.clone(), Person { role: *role, certificate });
             }
         }
-        Ok(Some(AccessEvent::Joined(invitation.grantee.clone())))
+        Ok(Some(AccessEvent::Joined(grantee)))
+    }
+
+    fn confirm(&mut self, people: &[String], nodes: &[NodeId]) -> Result<Option<AccessEvent>, AccessRefusal> {
+        let Some(unconfirmed) = &mut self.unconfirmed else { return Ok(None) };
+        has_room(unconfirmed.confirmed_names.len() + people.len(), ENTRIES_MAX, "confirmed people")?;
+
+        let mut is_new = false;
+        for name in people {
+            is_new |= unconfirmed.confirmed_names.insert(name.clone());
+            self.people.extend(unconfirmed.people.remove_entry(name));
+        }
+        for node in nodes {
+            is_new |= unconfirmed.nodes.remove(node);
+        }
+        Ok(is_new.then(|| AccessEvent::Confirmed { people: people.to_vec(), nodes: nodes.to_vec() }))
     }
 
     fn revoke(&mut self, name: &str, now: UnixMs) -> Result<AccessEvent, AccessRefusal> {
@@ -148,7 +175,7 @@ impl AccessList {
         if room.is_ok() || self.revoked.contains_key(name) {
             let since = self.revoked.entry(name.to_owned()).or_default();
             *since = now.max(*since);
-        } else if !self.people.contains_key(name) {
+        } else if !self.people.contains_key(name) && self.unconfirmed_person(name).is_none() {
             room?;
         }
 
@@ -156,6 +183,7 @@ impl AccessList {
             |it: &Invitation| it.grantee.person() == Some(name) || it.by == name && it.used_by.is_none();
         self.invitations.retain(|invitation| !is_theirs(invitation));
         self.people.remove(name);
+        self.forget_unconfirmed_person(name);
         Ok(AccessEvent::Revoked { name: name.to_owned() })
     }
 
@@ -179,6 +207,13 @@ impl AccessList {
             return;
         }
         self.invitations.retain(|invitation| invitation.grantee != Grantee::Node(node));
+        self.forget_unconfirmed_node(node);
+        self.end_tokens_of_root(node);
+        self.serial = self.serial.saturating_add(1);
+    }
+
+    /// Ends the tokens by a node whose host may be replaced.
+    pub(crate) fn expect_new_host(&mut self, node: NodeId) {
         self.end_tokens_of_root(node);
         self.serial = self.serial.saturating_add(1);
     }

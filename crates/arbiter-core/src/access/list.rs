@@ -1,5 +1,6 @@
 //! What the access list contains, and the questions that it answers.
 
+use super::Unconfirmed;
 use crate::ids::{Fingerprint, NodeId, TokenId};
 use crate::time::UnixMs;
 use serde::{Deserialize, Serialize};
@@ -32,9 +33,16 @@ impl Role {
     }
 }
 
+const ROOT_PREFIX: &str = "root@node-";
+
 /// The name under which root on a node appears.
 pub fn root_on(node: NodeId) -> String {
-    format!("root@node-{node}")
+    format!("{ROOT_PREFIX}{node}")
+}
+
+/// Whether [`root_on`] gives this name to root on some node.
+pub fn is_name_of_root(name: &str) -> bool {
+    name.strip_prefix(ROOT_PREFIX).is_some_and(|node| node.parse::<u64>().is_ok())
 }
 
 /// A text that no log may show.
@@ -108,6 +116,9 @@ pub struct AccessList {
     pub keeps_nodes: bool,
     /// The secrets of receivers, by the names that the policy uses.
     pub secrets: BTreeMap<String, SecretText>,
+    /// `None` if the cluster was never recovered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<Unconfirmed>,
 }
 
 impl AccessList {

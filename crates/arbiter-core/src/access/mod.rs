@@ -6,6 +6,8 @@ mod change;
 mod list;
 #[cfg(test)]
 mod tests;
+mod unconfirmed;
 
 pub use change::{AccessChange, AccessEvent, AccessRefusal};
-pub use list::{AccessList, Grantee, Invitation, Person, Role, SecretText, root_on};
+pub use list::{AccessList, Grantee, Invitation, Person, Role, SecretText, is_name_of_root, root_on};
+pub use unconfirmed::Unconfirmed;

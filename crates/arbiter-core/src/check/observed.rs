@@ -227,7 +227,7 @@ impl<'a> Observed<'a> {
         self.path_is_up(path, at_least_ms) || self.stands_by(path, at_least_ms)
     }
 
-    /// Whether no packet can pass the path's gateway.
+    /// Whether no packet can or may pass the path's gateway.
     pub fn path_is_dead(&self, path: &Path) -> bool {
         let Some(owner) = self.gateway_of(path) else { return false };
         let cannot_forward = |facts: &InstanceFacts| !facts.interface_attached || facts.source_dest_check;
@@ -236,7 +236,8 @@ impl<'a> Observed<'a> {
         };
         let beside =
             self.policy.forwarding_probes_beside(path).filter(|_| self.state.shares_forwarding_probes());
-        self.gateway_is_down(owner, 0)
+        self.state.is_revoked(&owner.id)
+            || self.gateway_is_down(owner, 0)
             || self.provider(owner).is_some_and(cannot_forward)
             || self.hears(owner.node)
                 && self

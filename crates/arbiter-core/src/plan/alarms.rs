@@ -7,7 +7,7 @@ use crate::health::{Alarm, Code};
 use crate::ids::{NodeId, PathId};
 use crate::majority::majority_of;
 use crate::policy::{Gateway, Policy};
-use crate::state::Membership;
+use crate::state::{ClusterState, Membership};
 use crate::time::HumanMs;
 use crate::verdict::{self, Caveat};
 use crate::words::{percent, round_trip};
@@ -60,8 +60,21 @@ fn of_caveat(situation: &Situation<'_>, path: &PathId, caveat: Caveat) -> Option
     })
 }
 
+fn revoked_nodes(state: &ClusterState) -> impl Iterator<Item = Alarm> + '_ {
+    let revoked = state.policy.nodes.iter().filter(|node| state.has_revoked_host(node.id));
+    revoked.map(|node| {
+        let detail = match state.policy.gateway_of_node(node.id) {
+            Some(_) => "it has no say, and its gateway gets no traffic, until a new host is admitted",
+            None => "it has no say until a new host is admitted",
+        };
+        let remedy = Code::NodeRevoked.remedy().replace("NODE", &node.name);
+        Alarm::new(Code::NodeRevoked, &node.name, detail).with_remedy(remedy)
+    })
+}
+
 pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: &mut Plan) {
     let state = situation.state;
+    plan.alarms.extend(revoked_nodes(state));
     if let Some(pause) = &state.overrides.pause {
         plan.alarms.push(Alarm::new(
             Code::Paused,

@@ -23,7 +23,8 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
         let own = verdict::path(policy, situation.evidence, path);
         let of_kernel = verdict::dropped_by_kernel(policy, situation.evidence, path)
             .filter(|it| it.viability < own.viability && situation.state.shares_forwarding_probes());
-        plan.paths.insert(path.id.clone(), of_kernel.unwrap_or(own));
+        let revoked = verdict::revoked(situation.state, path);
+        plan.paths.insert(path.id.clone(), revoked.or(of_kernel).unwrap_or(own));
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     assess(&mut plan.paths, situation.state, situation.evidence, situation.now);

@@ -36,6 +36,9 @@ impl ClusterState {
             AccessEvent::Joined(Grantee::Node(node)) if self.has_member_records() => {
                 self.make_way(node)?;
                 list.distrust_earlier_hosts(node, wall_ms);
+                if self.ends_all_trust() {
+                    self.forget_instance(node);
+                }
             }
             AccessEvent::NodeRevoked { node } => self.revoke_member(node),
             _ => {}
@@ -47,8 +50,10 @@ impl ClusterState {
     }
 
     fn revoke_member(&mut self, node: NodeId) {
+        let is_recorded = self.ends_all_trust();
         // A removed node has only its key to lose.
         let Ok(member) = self.make_way(node) else { return };
+        member.is_revoked = is_recorded;
         if member.place == Membership::In {
             member.place = Membership::Vacant;
         }

@@ -111,7 +111,7 @@ impl ClusterState {
     }
 
     /// The new instance is not about to go, and nothing is known of its paths.
-    fn forget_instance(&mut self, node: NodeId) {
+    pub(super) fn forget_instance(&mut self, node: NodeId) {
         self.end_leaving(node);
         let Some(gateway) = self.policy.gateway_of_node(node) else { return };
         for path in self.policy.paths.iter().filter(|path| path.gateway.as_ref() == Some(&gateway.id)) {

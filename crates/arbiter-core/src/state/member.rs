@@ -25,6 +25,9 @@ pub struct Member {
     /// If it is no voter, the leader makes it one as soon as it has caught up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gets_vote: bool,
+    /// Its last host was revoked, and no other one is admitted yet. Set since rules version 10.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_revoked: bool,
     /// The address that it has got with a replacement. No file overrules it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
@@ -36,6 +39,12 @@ pub struct Member {
 impl Member {
     pub fn with(incarnation: Incarnation) -> Self {
         Self { incarnation: Some(incarnation), ..Self::default() }
+    }
+
+    /// A disk of a revoked host is never admitted, so this one belongs to a new host.
+    pub(super) const fn admit(&mut self, incarnation: Incarnation) {
+        self.incarnation = Some(incarnation);
+        self.is_revoked = false;
     }
 
     /// Forgets its disk and its instance.

@@ -2,7 +2,7 @@
 
 use super::{ClusterState, Event, Member, Membership};
 use crate::command::{Applied, EntryId, MemberStep, Refusal};
-use crate::ids::{Incarnation, NodeId};
+use crate::ids::{GatewayId, Incarnation, NodeId};
 use crate::time::UnixMs;
 use std::sync::Arc;
 
@@ -11,6 +11,16 @@ type Answer = Result<Applied, Refusal>;
 impl ClusterState {
     pub fn was_removed(&self, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| member.place == Membership::Removed)
+    }
+
+    /// Whether the node's last host was revoked, and no other one is admitted yet.
+    pub fn has_revoked_host(&self, node: NodeId) -> bool {
+        self.members.get(&node).is_some_and(|member| member.is_revoked && member.place != Membership::Removed)
+    }
+
+    /// The same for the node of a gateway, or of a witness that the cluster may restart.
+    pub fn is_revoked(&self, gateway: &GatewayId) -> bool {
+        self.policy.machine(gateway).is_some_and(|machine| self.has_revoked_host(machine.node))
     }
 
     /// The disk with which the node was admitted.
@@ -37,6 +47,7 @@ impl ClusterState {
     /// # Errors
     /// Why they don't.
     pub fn has_say(&self, node: NodeId) -> Result<(), Refusal> {
+        self.is_confirmed(node)?;
         match self.place_of(node) {
             Membership::In | Membership::Leaving => Ok(()),
             Membership::Vacant if self.access.needs_token(node) => {
@@ -45,6 +56,20 @@ impl ClusterState {
             Membership::Vacant => Err(Refusal::Vacant { name: self.policy.node_name(node) }),
             Membership::Removed => Err(Refusal::Removed { node }),
         }
+    }
+
+    /// Refuses the key that a node had before a recovery, until root has confirmed it.
+    fn is_confirmed(&self, node: NodeId) -> Result<(), Refusal> {
+        if !self.access.has_unconfirmed_node(node) {
+            return Ok(());
+        }
+
+        let name = self.policy.node_name(node);
+        Err(Refusal::Other(format!(
+            "the cluster was recovered without {name}, and may have missed its revocation. If its host can be trusted, run `sudo arbiterctl \
+             access confirm {name}` on the recovered node, and then `arbiterctl member replace {name}`. A new host takes a token instead: \
+             `arbiterctl member invite {name}`"
+        )))
     }
 
     /// Whether the next disk that the node shows is admitted.
@@ -79,7 +104,10 @@ impl ClusterState {
                 Membership::Leaving
             }
             MemberStep::Removed => Membership::Removed,
-            MemberStep::Add | MemberStep::Promote => self.is_not_leaving(node)?,
+            MemberStep::Add | MemberStep::Promote => {
+                self.is_confirmed(node)?;
+                self.is_not_leaving(node)?
+            }
         };
 
         let has_records = self.has_member_records();
@@ -118,8 +146,8 @@ impl ClusterState {
         )))
     }
 
-    /// An operator replaces the node's disk. If a token waits for a new host, the old host also loses its key: it could otherwise take the
-    /// place again.
+    /// An operator replaces the node's disk. Its key stays, because an unused token does not show that the host is replaced too. In case it is,
+    /// the tokens that root has made there end. Before rules version 10, so does the key.
     pub(super) fn readmit(
         &mut self,
         node: NodeId,
@@ -127,13 +155,21 @@ impl ClusterState {
         address: Option<&String>,
         wall_ms: UnixMs,
     ) -> Result<(), Refusal> {
+        self.is_confirmed(node)?;
         let member = self.make_way(node)?;
-        member.incarnation = incarnation;
+        if let Some(incarnation) = incarnation {
+            member.admit(incarnation);
+        }
         if address.is_some() {
             member.address = address.cloned();
         }
 
-        if self.has_member_records() && self.access.expects_host(node, wall_ms) {
+        if !self.access.expects_host(node, wall_ms) {
+            return Ok(());
+        }
+        if self.ends_all_trust() {
+            Arc::make_mut(&mut self.access).expect_new_host(node);
+        } else if self.has_member_records() {
             Arc::make_mut(&mut self.access).end_key(node, wall_ms);
         }
         Ok(())
@@ -168,7 +204,7 @@ impl ClusterState {
             Some(known) if known == incarnation => Ok(Applied::Repeated),
             Some(_) => Err(Refusal::OtherIncarnation { node }),
             None => {
-                member.incarnation = Some(incarnation);
+                member.admit(incarnation);
                 self.remember(at, wall_ms, Event::Admitted { node, incarnation });
                 Ok(Applied::Accepted)
             }

@@ -95,6 +95,7 @@ impl ClusterState {
             }
             Operation::Pin { route, path, reason } => {
                 self.path_of_route(route, path)?;
+                self.is_not_revoked(path)?;
                 self.overrides.switchovers.remove(route);
                 self.overrides.pins.insert(route.clone(), path.clone());
                 self.overrides.pin_reasons.insert(route.clone(), shortened(reason));
@@ -189,10 +190,21 @@ impl ClusterState {
         }
     }
 
+    fn is_not_revoked(&self, path: &PathId) -> Result<(), Refusal> {
+        let gateway = self.policy.path(path).and_then(|path| path.gateway.as_ref());
+        match gateway.filter(|gateway| self.is_revoked(gateway)) {
+            Some(revoked) => Err(Refusal::Other(format!(
+                "gateway {revoked} is revoked, and gets no traffic until a new host is admitted"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Replaces an earlier switchover. One that leads home ends when the route is there. It also resets the count of
     /// drift repairs, because an operator who switches a route has dealt with the other changes.
     fn switchover(&mut self, route: &RouteId, path: &PathId) -> Result<(), Refusal> {
         self.path_of_route(route, path)?;
+        self.is_not_revoked(path)?;
         if let Some(pin) = self.overrides.pins.get(route).filter(|pin| *pin != path) {
             return Err(Refusal::Other(format!("route {route} is pinned to {pin}: unpin it first")));
         }

@@ -4,6 +4,7 @@
 //! (`arbiterd recover`).
 
 use super::{ClusterState, Event, Member, Membership};
+use crate::access::AccessList;
 use crate::command::EntryId;
 use crate::ids::{ClusterId, Fingerprint, Incarnation, LogIndex, NodeId};
 use crate::planted::{Bug, planted};
@@ -30,6 +31,8 @@ pub struct Recovery {
     pub cluster_id: ClusterId,
     /// Its key, if it has got one by a token. Its log may end before that.
     pub key: Option<Fingerprint>,
+    /// Its copy of the access list. `None` without TLS: then nobody is identified, so nobody can be refused.
+    pub copy: Option<AccessList>,
     /// The addresses in Raft's membership.
     pub addresses: BTreeMap<NodeId, String>,
     pub by: String,
@@ -54,6 +57,7 @@ impl ClusterState {
         };
         let without: Vec<NodeId> = self.members.iter().filter(gone).map(|(node, _)| *node).collect();
         self.leave_others_behind(recovery);
+        self.suspend_access(recovery);
         self.skip_serials();
         if let Some(key) = &recovery.key
             && !self.access.is_unused()
@@ -91,6 +95,18 @@ impl ClusterState {
 
         let address = self.recorded_address(recovery.node).cloned();
         self.members.insert(recovery.node, Member { address, ..Member::with(recovery.incarnation) });
+    }
+
+    /// The lost nodes may have committed the revocation of anybody.
+    fn suspend_access(&mut self, recovery: &Recovery) {
+        let Some(copy) = &recovery.copy else { return };
+        if self.access.is_unused() {
+            self.access = Arc::new(copy.clone());
+        }
+
+        let others = self.members.keys().copied().filter(|node| *node != recovery.node);
+        let left_behind: Vec<NodeId> = others.filter(|node| !self.was_removed(*node)).collect();
+        Arc::make_mut(&mut self.access).suspend(left_behind, recovery.wall_ms);
     }
 
     /// Nodes and clients may have copies with changes that the survivor has missed. The serial skips them, as the log's index does.

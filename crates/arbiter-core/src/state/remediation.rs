@@ -20,6 +20,12 @@ pub(super) fn blocking_slot(state: &ClusterState) -> Option<&RestartLock> {
     state.slot.as_ref().filter(stands)
 }
 
+fn left_alone(state: &ClusterState, gateway: &GatewayId) -> Refusal {
+    let why =
+        if state.is_revoked(gateway) { "is revoked" } else { "is drained: an operator is at work on it" };
+    Refusal::Remediation(format!("{gateway} {why}"))
+}
+
 /// Checks everything except the evidence that can prevent a `Stop`: the slot, the limits, the cooldown and drains.
 pub fn stop_guards(
     state: &ClusterState,
@@ -52,7 +58,7 @@ pub fn stop_guards(
     // An operator who requests a restart knows about the drain. No other rule may stop a drained gateway.
     let drained = state.is_worked_on(gateway) && !planted(Bug::DrainIgnored);
     if drained && cause != Cause::OperatorRestart {
-        return refuse(format!("{gateway} is drained: an operator is at work on it"));
+        return Err(left_alone(state, gateway));
     }
     if cause == Cause::ForceStop {
         return if in_slot { Ok(()) } else { refuse("there is no stop to force".to_owned()) };
@@ -122,7 +128,7 @@ pub(super) fn start_guards(
         ));
     }
     if state.is_worked_on(gateway) {
-        return Err(Refusal::Remediation(format!("{gateway} is drained: an operator is at work on it")));
+        return Err(left_alone(state, gateway));
     }
     state.halted(now).map_or(Ok(()), Err)
 }

@@ -76,11 +76,11 @@ impl ClusterState {
         self.request_to_avoid(gateway).is_some()
     }
 
-    /// Whether somebody is at work on the gateway or witness. Then the cluster neither stops nor starts it by itself.
+    /// Whether somebody is at work on the gateway or witness, or has revoked it. Then the cluster neither stops nor starts it by itself.
     pub fn is_worked_on(&self, gateway: &GatewayId) -> bool {
         let may_go =
             self.policy.machine(gateway).is_some_and(|machine| self.leave_of(machine.node).is_some());
-        self.drain_of(gateway).is_some() || may_go
+        self.drain_of(gateway).is_some() || may_go || self.is_revoked(gateway)
     }
 
     fn drain_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {

@@ -97,6 +97,7 @@ fn survivor() -> MemStore {
 fn decision() -> Decision {
     Decision {
         key: None,
+        copy: None,
         by: "anna".to_owned(),
         wall_ms: UnixMs(9),
         cluster_id: "new".into(),

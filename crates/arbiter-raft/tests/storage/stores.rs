@@ -85,6 +85,7 @@ fn recover(folder: &Path) {
     let store = SledStore::open(folder).unwrap();
     let decision = Decision {
         key: None,
+        copy: None,
         by: "anna".to_owned(),
         wall_ms: UnixMs(1_790_000_100_000),
         cluster_id: ClusterId::from("c-2"),

@@ -1,4 +1,4 @@
-//! `access list|grant|accept|revoke`, and `member invite`.
+//! `access list|grant|accept|revoke|confirm`, and `member invite`.
 
 use super::values::{duration_ms, name_or_id};
 use arbiter_tls::Role;
@@ -21,8 +21,17 @@ pub enum AccessCommand {
     ///
     /// This also ends the unused tokens that the person has made, and all present certificates of a CA with this name.
     ///
-    /// A node loses its key and its disk, and has no say until it is replaced. The other voters must be a working majority.
+    /// A node loses its key and its disk. It has no say, and its gateway gets no traffic, until a new host is admitted. The other voters must
+    /// be a working majority.
     Revoke(RevokeArgs),
+    /// Let people and nodes count again after a recovery
+    ///
+    /// A recovered cluster may have missed a revocation, so it refuses everybody who had access before. Only root on a node can run this.
+    Confirm {
+        /// The people and the nodes that you still trust
+        #[arg(required = true, value_name = "NAME", value_parser = person)]
+        names: Vec<String>,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -68,6 +77,9 @@ pub struct RevokeArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
+    /// For a node: show what would happen to the traffic; change nothing
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// People copy `operator/NAME` from `pki issue`. Removing a person of that name would do nothing.

@@ -1,8 +1,8 @@
 //! The commands that read or change the access list: `access`, `member invite` and `pki keep`.
 
-use super::access_list;
 use super::action::unknown;
-use crate::cli::{AcceptArgs, AccessCommand, GrantArgs, InviteArgs, RevokeArgs, TokenArgs};
+use super::{access_list, preview};
+use crate::cli::{AcceptArgs, AccessCommand, GrantArgs, InviteArgs, Output, RevokeArgs, TokenArgs};
 use crate::client::{Admin, Kind, endpoints};
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -13,7 +13,7 @@ use arbiter_core::access::Grantee;
 use arbiter_core::ids::NodeId;
 use arbiter_core::time::{UnixMs, Utc};
 use arbiter_proto::v1::change_access_request::Change;
-use arbiter_proto::v1::{self, AccessReply, NewToken};
+use arbiter_proto::v1::{self, AccessReply, NewToken, preview_request};
 use std::net::SocketAddr;
 
 pub(crate) async fn run(
@@ -26,10 +26,11 @@ pub(crate) async fn run(
         AccessCommand::Grant(args) => grant(args, session).await,
         AccessCommand::Accept(args) => accept(args, endpoints, session).await,
         AccessCommand::Revoke(args) => revoke(args, session).await,
+        AccessCommand::Confirm { names } => confirm(names, session).await,
     }
 }
 
-async fn list(name: &str, session: &mut Session<'_, '_>) -> Result<AccessReply, Failure> {
+pub(super) async fn list(name: &str, session: &mut Session<'_, '_>) -> Result<AccessReply, Failure> {
     access_list::read(name, session).await.map(|view| view.list)
 }
 
@@ -144,6 +145,9 @@ async fn revoke(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result<Exit
     if !is_known && !before.has_authority && before.serial > 0 {
         return Err(unknown("person", person, before.people.iter().map(|it| it.name.as_str())));
     }
+    if args.dry_run {
+        return Err(Failure::new(Exit::Usage, "`--dry-run` is only for a node; nothing was changed"));
+    }
     if !args.yes {
         session.confirm_on_terminal(&format!("take the access of {person} away"))?;
     }
@@ -159,10 +163,26 @@ async fn revoke(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result<Exit
 async fn revoke_node(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = "access revoke";
     let node = &args.name;
+    let does = format!(
+        "end all trust in the node {node}: it does not vote, and gets no traffic, until it is replaced"
+    );
+
+    let asked = preview_request::Change::RevokeNode(node.clone());
+    let previewed = preview::ask(name, name, does.clone(), asked, session).await;
+    if args.dry_run {
+        let view = previewed?;
+        session.show(&view)?;
+        return Ok(preview::exit(&view));
+    }
+
+    // A revocation is urgent, and does not depend on a preview. If it is refused, the change itself says why.
+    session.reset_deadline();
+    let effects = previewed.map(effects_on_traffic).unwrap_or_default();
+    for effect in &effects {
+        session.progress(effect);
+    }
     if !args.yes {
-        session.confirm_on_terminal(&format!(
-            "end all trust in the node {node}: it does not vote until it is replaced"
-        ))?;
+        session.confirm_on_terminal(&does)?;
     }
 
     let after = change(name, Change::RevokeNode(node.clone()), session).await?;
@@ -173,15 +193,41 @@ async fn revoke_node(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result
     } else {
         format!("`arbiterctl member invite {node}`")
     };
-    let says = vec![
+    let mut says = vec![
         format!(
             "the key and the disk of {node} are revoked, and so are the unused tokens that root has made there"
         ),
-        "its instance still has its routes and its role in AWS: terminate it".to_owned(),
+        "its instance still has its role in AWS, and any tunnels to the site: terminate it".to_owned(),
         "check `arbiterctl history` for people whom it has let in, and change the secrets of receivers"
             .to_owned(),
         format!("for a new host: {way_back}"),
     ];
+    if matches!(session.output(), Output::Json) {
+        says.extend(effects);
+    }
+    session.say(name, says)
+}
+
+fn effects_on_traffic(view: v1::PreviewReply) -> Vec<String> {
+    let moves = view.follows.iter().map(|step| format!("this moves {}", step.action));
+    moves.chain(view.cautions.iter().map(|caution| format!("caution: {caution}"))).collect()
+}
+
+async fn confirm(names: &[String], session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+    let name = "access confirm";
+    let after = change(name, Change::Confirm(v1::Confirm { names: names.to_vec() }), session).await?;
+
+    let mut says = vec![format!("confirmed: {}", names.join(", "))];
+    for node in after.nodes.iter().filter(|node| names.contains(&node.name)) {
+        says.push(format!("next: an admin runs `arbiterctl member replace {}`", node.name));
+    }
+
+    let people = after.people.iter().filter(|person| person.unconfirmed).map(|person| person.name.as_str());
+    let nodes = after.nodes.iter().filter(|node| node.unconfirmed).map(|node| node.name.as_str());
+    let unconfirmed: Vec<&str> = people.chain(nodes).collect();
+    if !unconfirmed.is_empty() {
+        says.push(format!("still refused: {}", unconfirmed.join(", ")));
+    }
     session.say(name, says)
 }
 

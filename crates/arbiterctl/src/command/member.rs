@@ -1,14 +1,14 @@
 //! `member list|add|promote|remove|replace`: the nodes of the cluster.
 
 use super::action::{Action, unknown};
-use super::members;
+use super::{access, members};
 use crate::cli::{AddArgs, MemberArgs, MemberCommand, ReplaceMemberArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{self, MemberStatus, StatusReply};
+use arbiter_proto::v1::{self, AccessReply, MemberStatus, StatusReply};
 
 pub(crate) async fn run(command: &MemberCommand, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     match command {
@@ -99,14 +99,42 @@ async fn replace(args: &ReplaceMemberArgs, session: &mut Session<'_, '_>) -> Res
     let action = Action {
         command: "member replace",
         does: format!("let {node} (node {}) join{at} with an empty disk, and vote again: {heard}", member.id),
-        then: format!(
-            "next: start arbiterd on {node} if it does not run. `arbiterctl member list` shows when it votes"
-        ),
+        then: String::new(),
         operation,
         goal: None,
         name,
     };
-    action.run(args.change, session).await
+    if args.change.dry_run {
+        return action.run(args.change, session).await;
+    }
+
+    let (_, mut written) = action.commit(args.change.yes, session).await?;
+    // The change is committed, so without the list the advice is only less exact.
+    let list = access::list(&action.name, session).await.unwrap_or_default();
+    written
+        .says
+        .push(format!("next: {}. `arbiterctl member list` shows when it votes", way_back(&list, node)));
+    session.show(&written)?;
+    Ok(Exit::Ok)
+}
+
+/// What brings a replaced node back. In a cluster without a CA, that depends on its key.
+fn way_back(list: &AccessReply, node: &str) -> String {
+    let start = format!("start arbiterd on {node} if it does not run");
+    let uses_tokens = !list.has_authority && list.serial > 0;
+    let Some(access) = list.nodes.iter().find(|access| access.name == node).filter(|_| uses_tokens) else {
+        return start;
+    };
+
+    let invite = format!("`arbiterctl member invite {node}`");
+    let token = match access.token_expires_wall_ms {
+        Some(expires) if expires >= list.wall_ms => format!("its unused token, or a new one from {invite}"),
+        _ => format!("a token from {invite}"),
+    };
+    if access.certificate.is_empty() {
+        return format!("{node} has no key: run `sudo arbiterd join` there, with {token}");
+    }
+    format!("{start}. A new host lacks the key: run `sudo arbiterd join` there, with {token}")
 }
 
 /// Finds a node by its name or its id. A node that the policy does not name has only an id.

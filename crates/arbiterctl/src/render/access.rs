@@ -23,20 +23,20 @@ impl Readable for AccessReply {
         for node in &self.nodes {
             table.row([
                 Span::plain(&node.name),
-                Span::plain("node"),
+                role("node", node.unconfirmed),
                 listed(&node.certificate),
                 token(node.token_expires_wall_ms),
             ]);
         }
         for person in &self.people {
-            let role = if person.role.is_empty() {
+            let shown_role = if person.role.is_empty() {
                 Span::new(Style::Faint, "revoked")
             } else {
-                Span::plain(&person.role)
+                role(&person.role, person.unconfirmed)
             };
             table.row([
                 Span::plain(&person.name),
-                role,
+                shown_role,
                 listed(&person.certificate),
                 token(person.token_expires_wall_ms),
             ]);
@@ -44,6 +44,14 @@ impl Readable for AccessReply {
 
         let mut page = Page::default();
         table.onto(&mut page, "no nodes are known");
+        if self.people.iter().any(|person| person.unconfirmed)
+            || self.nodes.iter().any(|node| node.unconfirmed)
+        {
+            page.blank();
+            page.line([Span::plain(
+                "After a recovery, root on a node lets people and nodes count again: `sudo arbiterctl access confirm NAME`.",
+            )]);
+        }
         if self.has_authority {
             page.blank();
             page.line([Span::plain(
@@ -52,6 +60,10 @@ impl Readable for AccessReply {
         }
         page
     }
+}
+
+fn role(name: &str, is_unconfirmed: bool) -> Span {
+    if is_unconfirmed { Span::new(Style::Warn, format!("{name}, unconfirmed")) } else { Span::plain(name) }
 }
 
 impl Readable for NewToken {

@@ -25,6 +25,7 @@ fn node() -> Fake {
         address: "172.16.3.10:7400".into(),
         certificate,
         token_expires_wall_ms,
+        unconfirmed: false,
     }];
 
     let list = vec![Say::This(AccessReply {

@@ -79,6 +79,7 @@ fn every_command_that_changes_something_has_a_dry_run() {
                 Change::Operate(request) => {
                     assert!(request.operation.is_some() && request.by.starts_with("anna"))
                 }
+                Change::RevokeNode(node) => panic!("{words:?} would revoke {node}"),
             }
         });
     }

@@ -4,8 +4,9 @@ use super::{Access, hash};
 use crate::admin::member_change::node_of;
 use crate::admin::operation::name;
 use crate::compat;
+use crate::rights::may_change_access;
 use arbiter_access::VALID_MS_MAX;
-use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
+use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText, is_name_of_root};
 use arbiter_core::ids::{NodeId, TokenId};
 use arbiter_core::time::{HumanMs, UnixMs};
 use arbiter_notify::channel::SECRET_BYTES_MAX;
@@ -37,6 +38,7 @@ impl Access {
                 address: addresses.get(&node.id).cloned().unwrap_or_default(),
                 certificate: list.nodes.get(&node.id).cloned().unwrap_or_default().0,
                 token_expires_wall_ms: token.map(|it| it.expires.0),
+                unconfirmed: list.has_unconfirmed_node(node.id),
             }
         });
 
@@ -56,7 +58,7 @@ impl Access {
             Some(Change::Invite(invite)) => AccessChange::Invite(self.read_invitation(invite, &by)?),
             Some(Change::Revoke(person)) => self.read_revocation(name("person", person)?, &by)?,
             Some(Change::RevokeNode(node)) => self.read_node_revocation(&node)?,
-            Some(Change::KeepNodes(_)) if self.trust.has_joined() => return Ok(self.reply()),
+            Some(Change::Confirm(confirm)) => self.read_confirmation(confirm.names)?,
             Some(Change::KeepNodes(_)) => self.require_own_rules().map(|()| AccessChange::KeepNodes)?,
             Some(Change::SetSecret(secret)) => read_secret(secret)?,
             None => {
@@ -65,6 +67,14 @@ impl Access {
                 ));
             }
         };
+
+        if self.trust.credentials().is_some() {
+            may_change_access(&by, &change)?;
+        }
+        // Nodes that have joined by a token are on the list already.
+        if change == AccessChange::KeepNodes && self.trust.has_joined() {
+            return Ok(self.reply());
+        }
 
         let list = self.commit(change, &by).await?;
         Ok(self.reply_with(&list))
@@ -104,6 +114,11 @@ impl Access {
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let grantee = match identity.who {
             Who::Node(node) => self.require_invitable(node).map(|()| Grantee::Node(node))?,
+            Who::Person { name, .. } if is_name_of_root(&name) => {
+                return Err(Status::invalid_argument(format!(
+                    "the name `{name}` is reserved for root on a node"
+                )));
+            }
             Who::Person { role, name: person } => Grantee::Person { name: name("person", person)?, role },
             Who::Guest => return Err(Status::invalid_argument("a token is for a node or a person")),
         };
@@ -144,6 +159,38 @@ impl Access {
         Ok(AccessChange::RevokeNode { node: node_of(&state.policy, name)?.id })
     }
 
+    /// One mistyped name refuses all. With a CA any name may be that of a person.
+    fn read_confirmation(&self, names: Vec<String>) -> Result<AccessChange, Status> {
+        self.require_tls()?;
+        let list = self.list();
+        if list.unconfirmed.is_none() {
+            return Err(Status::failed_precondition(
+                "this node's cluster was not recovered, so nobody needs a confirmation; nothing was changed",
+            ));
+        }
+        let state = self.state();
+        if !state.ends_all_trust() {
+            return Err(Status::unavailable("the cluster has only just started, or a node needs an upgrade"));
+        }
+
+        let mut people = Vec::new();
+        let mut nodes = Vec::new();
+        for given in names {
+            let given = name("person or node", given)?;
+            let is_person = list.unconfirmed_person(&given).is_some() || list.people.contains_key(&given);
+            match node_of(&state.policy, &given) {
+                Ok(node) if !is_person => nodes.push(node.id),
+                _ if is_person || !self.trust.has_joined() => people.push(given),
+                _ => {
+                    return Err(Status::not_found(format!(
+                        "`{given}` has no key to confirm: `arbiterctl access list` shows who has; nothing was changed"
+                    )));
+                }
+            }
+        }
+        Ok(AccessChange::Confirm { people, nodes })
+    }
+
     fn read_revocation(&self, name: String, by: &str) -> Result<AccessChange, Status> {
         self.require_tls()?;
         if name == by {
@@ -174,8 +221,10 @@ fn people(list: &AccessList) -> Vec<v1::PersonAccess> {
             row.token_expires_wall_ms = Some(invitation.expires.0);
         }
     }
-    for (name, person) in &list.people {
+    let unconfirmed = list.unconfirmed.iter().flat_map(|unconfirmed| &unconfirmed.people);
+    for (name, person) in list.people.iter().chain(unconfirmed) {
         let row = people.entry(name).or_default();
+        row.unconfirmed = list.unconfirmed_person(name).is_some();
         row.role = person.role.name().to_owned();
         row.certificate = person.certificate.to_string();
     }

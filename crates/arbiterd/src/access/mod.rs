@@ -15,6 +15,7 @@ pub(crate) use services::GUEST_REQUEST_BYTES;
 use crate::admin::forward::{Peers, write_error};
 use crate::compat;
 use crate::policy_file::PolicyFile;
+use crate::rights::unconfirmed;
 use crate::trust::Trust;
 use arbiter_access::ListFile;
 use arbiter_control::clock::Clock;
@@ -76,8 +77,8 @@ impl Access {
         addresses
     }
 
-    /// Replaces this node's copy by the list that `choose` returns.
-    fn adopt(&self, choose: impl FnOnce(AccessCopy<'_>) -> Option<Arc<AccessList>>) {
+    /// Replaces this node's copy by the list that `choose` returns. Returns whether there is one.
+    fn adopt(&self, choose: impl FnOnce(AccessCopy<'_>) -> Option<Arc<AccessList>>) -> bool {
         let key = self.trust.credentials().filter(|_| self.trust.has_joined()).map(Credentials::fingerprint);
         self.trust.access().send_if_modified(|list| {
             // Read under the lock, so that an older state can't overtake a newer one.
@@ -86,7 +87,7 @@ impl Access {
             let Some(chosen) = choose(copy) else { return false };
             *list = chosen;
             true
-        });
+        })
     }
 
     fn adopt_log(&self) {
@@ -99,7 +100,11 @@ impl Access {
     ///
     /// With a CA the name is not enough: a later certificate may have it.
     pub fn require_not_revoked(&self, name: &str) -> Result<(), Status> {
-        if self.trust.has_joined() && self.state().access.has_revoked(name) {
+        let access = &self.state().access;
+        if self.trust.has_joined() && access.unconfirmed_person(name).is_some() {
+            return Err(Status::permission_denied(format!("{}; nothing was done", unconfirmed(name))));
+        }
+        if self.trust.has_joined() && access.has_revoked(name) {
             return Err(Status::permission_denied(format!(
                 "the access of `{name}` was revoked; nothing was done"
             )));
@@ -138,7 +143,7 @@ impl Access {
         let mut list = AccessList::clone(&self.list());
         list.change(change, self.clock.wall_ms())
             .map_err(|refusal| Status::failed_precondition(refusal.to_string()))?;
-        let new = ListFile { is_founding: true, is_joining: false, list };
+        let new = ListFile { is_founding: true, is_joining: false, was_in_log: false, list };
         self.write(new.clone()).await.map_err(|error| Status::unavailable(format!("{error:#}")))?;
 
         self.trust.access().send_replace(Arc::new(new.list.clone()));

@@ -9,6 +9,7 @@ use arbiter_core::policy::Policy;
 use arbiter_proto::v1;
 use arbiter_proto::v1::access_peer_server::AccessPeer;
 use arbiter_proto::v1::join_server::Join;
+use arbiter_raft::network::CertifiedNode;
 use arbiter_tls::Credentials;
 use std::path::Path;
 use tonic::{Request, Response, Status};
@@ -51,7 +52,7 @@ impl Access {
 
 fn stored(offer: Offer<'_>) -> Result<v1::StoredAccess, Status> {
     let cluster_id = offer.cluster.map(ToString::to_string).unwrap_or_default();
-    Ok(v1::StoredAccess { json: to_json(offer.list)?, cluster_id })
+    Ok(v1::StoredAccess { json: to_json(offer.list)?, cluster_id, was_in_log: offer.cluster.is_some() })
 }
 
 #[tonic::async_trait]
@@ -102,13 +103,25 @@ impl Join for Access {
 #[tonic::async_trait]
 impl AccessPeer for Access {
     async fn fetch(&self, _: Request<v1::FetchAccessRequest>) -> Result<Response<v1::StoredAccess>, Status> {
-        stored(Offer::of(&self.state(), &self.list())).map(Response::new)
+        // Under the lock, so that the flag and the list belong together.
+        let file = self.stored.lock().await;
+        let mut offer = stored(Offer::of(&self.state(), &self.list()))?;
+        offer.was_in_log |= file.was_in_log;
+        Ok(Response::new(offer))
     }
 
     async fn propose(
         &self,
         request: Request<v1::ProposeAccessRequest>,
     ) -> Result<Response<v1::StoredAccess>, Status> {
+        // The old host of a node that is being replaced may still run.
+        if let Some(CertifiedNode(node)) = request.extensions().get::<CertifiedNode>()
+            && self.state().awaits_disk(*node)
+        {
+            let name = self.policy().node_name(*node);
+            return Err(Status::unavailable(format!("{name} is being replaced; nothing was done")));
+        }
+
         let request = request.into_inner();
         self.commit_as_leader(from_json(&request.change_json)?, &request.by).await?;
         stored(Offer::of(&self.state(), &self.list())).map(Response::new)

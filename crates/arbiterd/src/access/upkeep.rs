@@ -19,6 +19,9 @@ const WRITE_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 impl Access {
     pub fn start(self: &Arc<Self>, tasks: &Tasks) {
+        // Before the first client is let in: after a recovery, the file still has people who are unconfirmed.
+        self.adopt_log();
+
         tasks.keep("access list", Arc::clone(self), Self::follow_log);
         if self.trust.credentials().is_some() {
             tasks.keep("file of the access list", Arc::clone(self), Self::keep_file);
@@ -34,15 +37,30 @@ impl Access {
     async fn list_to_form_with(access: Weak<Self>) -> AccessList {
         let Some(access) = access.upgrade() else { return AccessList::default() };
         access.fetch_from_all().await;
+        access.suspend_inherited_people().await;
 
         let _no_change_under_way = access.stored.lock().await;
         AccessList::clone(&access.list())
+    }
+
+    /// The copy is about to become the list of a new cluster. If it is from an earlier one, it may lack that one's last revocations.
+    async fn suspend_inherited_people(&self) {
+        let mut stored = self.stored.lock().await;
+        if std::mem::take(&mut stored.was_in_log) {
+            let now = self.clock.wall_ms();
+            self.trust.access().send_modify(|list| Arc::make_mut(list).suspend([], now));
+        }
     }
 
     async fn follow_log(self: Arc<Self>) {
         let mut states = self.raft.state();
         loop {
             self.adopt_log();
+
+            let state = self.state();
+            if state.cluster_id.is_some() && state.access.is_unused() {
+                self.suspend_inherited_people().await;
+            }
             if states.changed().await.is_err() {
                 return;
             }
@@ -74,6 +92,7 @@ impl Access {
         let wanted = ListFile {
             is_founding: stored.is_founding && !is_formed,
             is_joining: stored.is_joining && !is_formed,
+            was_in_log: stored.was_in_log || !self.state().access.is_unused(),
             list: AccessList::clone(&self.list()),
         };
         if *stored != wanted {
@@ -109,7 +128,8 @@ impl Access {
 
     async fn fetch(&self, node: NodeId) -> Result<(), Status> {
         let (state, own) = (self.state(), self.list());
-        if state.was_removed(node) {
+        // Such a host could offer any list.
+        if state.was_removed(node) || own.has_unconfirmed_node(node) {
             return Ok(());
         }
 
@@ -119,9 +139,11 @@ impl Access {
 
         let list: AccessList = from_json(&reply.json)?;
         let cluster = (!reply.cluster_id.is_empty()).then_some(ClusterId(reply.cluster_id));
-        self.adopt(|copy| {
+        let mut stored = self.stored.lock().await;
+        let is_adopted = self.adopt(|copy| {
             copy.takes(Offer { cluster: cluster.as_ref(), list: &list }).then(|| Arc::new(list))
         });
+        stored.was_in_log |= is_adopted && (reply.was_in_log || cluster.is_some());
         Ok(())
     }
 

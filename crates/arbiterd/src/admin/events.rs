@@ -488,6 +488,11 @@ fn access_text(policy: &Policy, change: &AccessEvent) -> String {
         AccessEvent::NodeRevoked { node } => {
             format!("the key and the disk of {} are revoked", policy.node_name(*node))
         }
+        AccessEvent::Confirmed { people, nodes } => {
+            let nodes = nodes.iter().map(|node| policy.node_name(*node));
+            let names: Vec<String> = people.iter().cloned().chain(nodes).collect();
+            format!("confirmed after the recovery: {}", names.join(", "))
+        }
         AccessEvent::KeepsNodes => "the certificates of the nodes no longer expire".to_owned(),
         AccessEvent::NewCertificate { node } => {
             format!("{} has reported its certificate", policy.node_name(*node))

@@ -3,14 +3,21 @@
 use super::operation;
 use crate::compat;
 use arbiter_control::Snapshot;
-use arbiter_core::command::{Applied, Command, MemberStep, Proposal, Refusal};
-use arbiter_core::ids::NodeId;
+use arbiter_core::access::AccessChange;
+use arbiter_core::command::{Action, Applied, Command, EntryId, MemberStep, Proposal, Refusal};
+use arbiter_core::ids::{LogIndex, NodeId};
+use arbiter_core::plan::{self, Preview};
 use arbiter_core::policy::{NodePolicy, Policy};
 use arbiter_core::state::ClusterState;
+use arbiter_core::words::name_list;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation as Wire;
 use arbiter_raft::RaftNode;
+use std::collections::BTreeSet;
 use tonic::Status;
+
+/// So many routes are named in a caution; the rest is counted.
+const ROUTES_NAMED: usize = 3;
 
 /// The requested change.
 pub(super) enum Change {
@@ -70,6 +77,58 @@ pub(super) fn preview(
     Ok(v1::PreviewReply { accepted, refusal, cautions, ..v1::PreviewReply::default() })
 }
 
+/// What the revocation of a node would do to the traffic.
+pub(super) struct Revocation {
+    pub preview: Preview,
+    /// It names the routes that would stay on the node's gateway.
+    pub caution: Option<String>,
+}
+
+pub(super) fn preview_revocation(
+    snapshot: &Snapshot,
+    raft: &RaftNode,
+    name: &str,
+) -> Result<Revocation, Status> {
+    let state = &snapshot.state;
+    compat::require_member_records(state)?;
+    let node = node_of(&state.policy, name)?.id;
+    if let Err(error) = raft.may_replace(node) {
+        return Err(Status::failed_precondition(error.words(&|node| state.policy.node_name(node))));
+    }
+
+    let change = Box::new(AccessChange::RevokeNode { node });
+    let command = Command::Access { change, by: String::new() };
+    let index = LogIndex(state.applied.index.0 + 1);
+    let at = EntryId { index, term: state.tenure.term, node: state.tenure.node };
+    let preview = plan::preview(&snapshot.situation(), at, &Proposal { wall_ms: snapshot.wall_ms, command });
+
+    let caution = routes_that_stay(state, node, &preview);
+    Ok(Revocation { preview, caution })
+}
+
+fn routes_that_stay(state: &ClusterState, node: NodeId, preview: &Preview) -> Option<String> {
+    let gateway = state.policy.gateway_of_node(node)?;
+
+    let mut staying: BTreeSet<&str> = BTreeSet::new();
+    for (route, assignment) in &state.assignments {
+        if state.policy.node_of_path(&assignment.path) == Some(node) {
+            staying.insert(route.as_str());
+        }
+    }
+    for step in &preview.follows {
+        if let Action::SetRoute { route, .. } = &step.action {
+            staying.remove(route.as_str());
+        }
+    }
+    if staying.is_empty() {
+        return None;
+    }
+
+    let routes = name_list(staying.into_iter(), ROUTES_NAMED);
+    let until = if state.ends_all_trust() { "a move is possible" } else { "all nodes are upgraded" };
+    Some(format!("the traffic of {routes} goes on entering {} until {until}", gateway.id))
+}
+
 /// What the operator should know before the change.
 fn cautions(snapshot: &Snapshot, change: &Change) -> Vec<String> {
     let voters = snapshot.view.voters.len();
@@ -105,7 +164,10 @@ fn replacement_cautions(snapshot: &Snapshot, node: NodeId) -> Vec<String> {
     } else if state.awaits_disk(node) && snapshot.view.members.contains_key(&node) {
         cautions.push(format!("no disk is recorded for {name}: it can join without this command"));
     }
-    if state.has_member_records() && state.access.expects_host(node, snapshot.wall_ms) {
+    if state.has_member_records()
+        && !state.ends_all_trust()
+        && state.access.expects_host(node, snapshot.wall_ms)
+    {
         cautions.push(format!(
             "a token waits for a new host of {name}, so its old key ends: only `arbiterd join` brings it back"
         ));

@@ -39,6 +39,12 @@ pub(super) async fn reply(
 ) -> Result<v1::PreviewReply, Status> {
     match change {
         Some(Change::HandOver(request)) => hand_over(&snapshot, &request.to),
+        Some(Change::RevokeNode(name)) => {
+            let revocation = member_change::preview_revocation(&snapshot, raft, &name)?;
+            let mut reply = reply_of(&snapshot.state.policy, revocation.preview);
+            reply.cautions.extend(revocation.caution);
+            Ok(reply)
+        }
         Some(Change::Operate(request)) if member_change::is_change(request.operation.as_ref()) => {
             member_change::preview(&snapshot, raft, request.operation)
         }

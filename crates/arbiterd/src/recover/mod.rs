@@ -101,7 +101,8 @@ pub fn recover(
     }
     let by = options.by.clone().unwrap_or_else(user);
     let mut decision = Decision::draw(&by, &local.address).context("can't get random numbers")?;
-    decision.key = stored_list(local).list.nodes.remove(&local.id);
+    decision.copy = local.tls.files.is_some().then(|| stored_list(local).list);
+    decision.key = decision.copy.as_ref().and_then(|copy| copy.nodes.get(&local.id)).cloned();
     let copy = backup::place(path, options.backup.as_deref(), decision.wall_ms);
     backup::copy(path, &copy)?;
     writeln!(out, "\nCopy of the data directory before the change: {}", copy.display())?;

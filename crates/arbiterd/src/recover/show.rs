@@ -68,6 +68,8 @@ pub(super) fn found(
          - Routes, policy, pauses, drains and pins stay as this node knows them. Unsettled calls stay unsettled.\n\
          - After its start the node waits {wait} before its first change. By then every call of the lost nodes has\n  \
          taken effect.\n\
+         - It may have missed revocations. So with TLS, all unused tokens end, and all people and other nodes are refused\n  \
+         until root on this node has confirmed them.\n\
          - The old disks of the other nodes are refused for good. They have no say until they are replaced.\n\
          - The entry numbers skip {RECOVERY_GAP}, so that no number of the old cluster is used again."
     )
@@ -84,13 +86,27 @@ fn describe_log_end(committed: u64, last: u64) -> String {
 /// Writes the result, and what to do next.
 pub(super) fn done(out: &mut dyn Write, state: &ClusterState) -> io::Result<()> {
     let cluster = state.cluster_id.as_ref().map(ToString::to_string).unwrap_or_default();
-    writeln!(
-        out,
-        "RECOVERED as the cluster {cluster}, from entry {} on.\n\n\
-         1. Start this node: `systemctl start arbiterd`. Check `arbiterctl status` and `arbiterctl history`.\n\
-         2. Check `arbiterctl access list`, and repeat a revocation that this node has missed.\n\
-         3. Bring each other node back: `arbiterctl member replace NAME`. A new host without a key takes a token instead:\n   \
-         `arbiterctl member invite NAME`. Until three nodes vote, the next failure will not fail over.",
-        state.applied.index
-    )
+    writeln!(out, "RECOVERED as the cluster {cluster}, from entry {} on.\n", state.applied.index)?;
+
+    let start = "Start this node: `systemctl start arbiterd`. Check `sudo arbiterctl status` and `sudo arbiterctl history`.";
+    let bring_back = "Bring each other node back: `arbiterctl member replace NAME`. A new host without a key takes a token instead:\n   \
+        `arbiterctl member invite NAME`. Until three nodes vote, the next failure will not fail over.";
+    let steps = [Some(start.to_owned()), confirmation(state), Some(bring_back.to_owned())];
+    for (index, step) in steps.iter().flatten().enumerate() {
+        writeln!(out, "{}. {step}", index + 1)?;
+    }
+    Ok(())
+}
+
+/// The step that lets people and nodes in again. Without TLS there is none.
+fn confirmation(state: &ClusterState) -> Option<String> {
+    let unconfirmed = state.access.unconfirmed.as_ref()?;
+    let nodes = unconfirmed.nodes.iter().map(|node| state.policy.node_name(*node));
+    let names: Vec<String> = unconfirmed.people.keys().cloned().chain(nodes).collect();
+
+    Some(format!(
+        "On this node, confirm the people and the nodes that you still trust: `sudo arbiterctl access confirm NAME...`.\n   \
+         Unconfirmed: {}, and any holder of a CA's certificate.",
+        names.join(", ")
+    ))
 }

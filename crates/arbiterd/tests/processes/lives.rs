@@ -1,17 +1,21 @@
 //! The life of a cluster from `arbiterd init`: hosts and people come and go, and the majority is lost.
 
-use crate::cluster::{ALL, Cluster, Node, ONE, Person, TWO, WITNESS, node_address};
+mod root;
+mod trust;
+
+pub use root::as_root;
+
+use crate::cluster::{ALL, Cluster, Node, ONE, Person, Ran, TWO, WITNESS, node_address};
 use crate::joining::{join, joined, new_colleague, start, until_all_vote, until_followers};
 use crate::members::{Later, remove, retry_until_accepted};
 use crate::recover::recover_by;
 use arbiter_access::{ListFile, Token, wall_clock};
 use arbiter_config::TlsFiles;
 use arbiter_core::access::{Grantee, Role};
-use arbiter_core::ids::NodeId;
 use arbiter_core::rules::proves;
 use arbiter_proto::v1::change_access_request::Change;
 use arbiter_proto::v1::{ChangeAccessRequest, Invite};
-use arbiter_tls::{Credentials, Files, Holder};
+use arbiter_tls::{Credentials, Files};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
@@ -47,13 +51,34 @@ impl Life {
         self.cluster.until(line, succeeds).await;
     }
 
+    fn files(&self, member: Node) -> Files {
+        let TlsFiles { ca, certificate, key } = TlsFiles::in_folder(&self.home(member).join("identity"));
+        Files { ca, certificate, key }
+    }
+
+    /// `sudo arbiterctl` on the node's host.
+    async fn sudo(&self, member: Node, line: &str) -> Ran {
+        as_root(&self.cluster, member, self.files(member), line).await
+    }
+
+    async fn confirm(&mut self, member: Node, names: &str) {
+        let files = self.files(member);
+        let line = format!("access confirm {names}");
+        let succeeds = async |cluster: &mut Cluster| {
+            (as_root(cluster, member, files.clone(), &line).await.code == Some(0)).then_some(())
+        };
+        self.cluster.until(&line, succeeds).await;
+    }
+
+    /// Sends a change as root on the node's host, without the checks of the client.
+    async fn change_as_root(&self, member: Node, change: Change) -> Result<(), Status> {
+        let credentials = Credentials::open(self.files(member), root::holder(member), Vec::new()).unwrap();
+        let request = ChangeAccessRequest { by: String::new(), change: Some(change) };
+        self.cluster.client_as(member, &credentials).change_access(request).await.map(drop)
+    }
+
     /// What `sudo arbiterctl access grant NAME --role admin` does on the node's host. Returns the token.
     async fn grant_as_root(&self, member: Node, name: &str) -> Result<String, Status> {
-        let id = NodeId(member.number());
-        let TlsFiles { ca, certificate, key } = TlsFiles::in_folder(&self.home(member).join("identity"));
-        let holder = Holder::Node { cluster: "test".to_owned(), id };
-        let credentials = Credentials::open(Files { ca, certificate, key }, holder, Vec::new()).unwrap();
-
         let grantee = Grantee::Person { name: name.to_owned(), role: Role::Admin };
         let nodes = [TWO, WITNESS].map(|node| self.cluster.addresses.nodes[node.index()].to_string());
         let token = Token::new("test", grantee, name, nodes.into(), wall_clock().plus_ms(3_600_000)).unwrap();
@@ -64,8 +89,7 @@ impl Life {
             expires_wall_ms: token.expires.0,
         };
 
-        let request = ChangeAccessRequest { by: String::new(), change: Some(Change::Invite(invite)) };
-        self.cluster.client_as(member, &credentials).change_access(request).await?;
+        self.change_as_root(member, Change::Invite(invite)).await?;
         Ok(token.to_string())
     }
 
@@ -88,15 +112,22 @@ impl Life {
             let has_grant = async |_: &mut Cluster| ListFile::read(&folder).ok()??.list.people.remove(missed);
             self.cluster.until("the file has the grant", has_grant).await;
         }
-        for member in &lost {
-            self.cluster.kill(*member).await;
+        self.recover(survivor).await;
+
+        self.confirm(survivor, &format!("admin {} {}", lost[0], lost[1])).await;
+        self.command("routes").await;
+        lost
+    }
+
+    /// The other nodes are lost, and the survivor, which does not run, goes on alone.
+    async fn recover(&mut self, survivor: Node) {
+        for member in ALL.into_iter().filter(|member| *member != survivor) {
+            self.cluster.kill(member).await;
         }
 
         let file = self.home(survivor).join("cluster.toml");
         recover_by(|| self.cluster.command_with(survivor, &file)).await;
         self.start(survivor);
-        self.command("routes").await;
-        lost
     }
 
     /// One command brings back a host that runs with its old disk. The test restarts it, as systemd does.
@@ -198,7 +229,6 @@ async fn root_on_a_revoked_or_replaced_gateway_makes_no_admin() {
         life.grant_as_root(ONE, "intruder").await.unwrap_err();
         let accepted = life.cluster.newcomer("spare").paste("arbiterctl access accept", &spare).await;
         assert_ne!(accepted.code, Some(0), "{accepted:#?}");
-        life.cluster.until_status(TWO, "its reports don't count", |status| status.voters_heard == 2).await;
         let people = life.admin.json("access list").await["people"].to_string();
         assert!(
             people.contains("admin") && !people.contains("intruder") && !people.contains("spare"),
@@ -206,6 +236,9 @@ async fn root_on_a_revoked_or_replaced_gateway_makes_no_admin() {
         );
 
         if leader == ONE {
+            life.cluster
+                .until_status(TWO, "its reports don't count", |status| status.voters_heard == 2)
+                .await;
             life.admin.ctl("member replace strongswan-1 --yes").await.says(1, "needs a token");
         }
 

@@ -1,12 +1,14 @@
 //! The majority of the nodes is lost for good: `arbiterd recover`, and the time after it.
 
 use crate::cluster::{ALL, Cluster, Node, ONE, Plan, TWO, WITNESS, has_alarm};
+use crate::lives::as_root;
 use arbiter_core::bad_days::bad_day;
 use arbiter_core::policy::Timing;
 use arbiter_lab::faults::{Effect, Fault, Silence};
 use arbiter_lab::world::{INSTANCE_1, INSTANCE_2, InstanceState};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
+use arbiter_tls::Files;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -237,8 +239,19 @@ async fn no_phrase_is_needed_if_ec2_shows_all_others_stopped_and_certificates_st
     let (code, said) = recover(&cluster, WITNESS, &[]).await;
     assert_eq!(code, Some(0), "{said}");
     says(&said, &["RECOVERED as the cluster"]);
-    // The old certificates of the operator and of the node are still valid, because they have the cluster's name.
+    // The certificates have the cluster's name, so they stay valid. That of the operator counts when root has confirmed it.
     cluster.start_node(WITNESS);
+    let is_refused = async |cluster: &mut Cluster| {
+        cluster.status(WITNESS, true).await.err().filter(|error| error.message().contains("access confirm"))
+    };
+    let refusal = cluster.until("a refusal", is_refused).await;
+    let (_, advice) = refusal.message().split_once("`sudo arbiterctl ").unwrap();
+    let pki = cluster.pki.as_ref().unwrap();
+    let own = pki.node(WITNESS);
+    let files =
+        Files { ca: pki.authority.authority().certificate, certificate: own.certificate, key: own.key };
+    as_root(&cluster, WITNESS, files, advice.trim_end_matches('`')).await.says(0, "confirmed");
+
     let status = cluster.until_status(WITNESS, "it leads alone", |status| status.voters == 1).await;
     assert_ne!(status.cluster_id, old);
     cluster.accepted(WITNESS, Operation::Resume(v1::ResumeCluster {})).await;

@@ -149,7 +149,10 @@ impl FaultyConsensus {
                     let gateways = policy.gateways.iter().map(|gateway| gateway.id.clone());
                     let about_to_stop = gateways.filter(|id| state.is_about_to_stop(id)).collect();
                     let restarting = state.slot.as_ref().map(|slot| slot.instance.clone());
-                    let proposed = Proposed { at_ms, by: self.node, policy, about_to_stop, restarting };
+                    let gateways = policy.gateways.iter().map(|gateway| gateway.id.clone());
+                    let revoked = gateways.filter(|id| state.is_revoked(id)).collect();
+                    let proposed =
+                        Proposed { at_ms, by: self.node, policy, about_to_stop, restarting, revoked };
                     record.proposed.insert(intent.id, proposed);
                 }
             }

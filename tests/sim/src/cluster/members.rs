@@ -165,6 +165,9 @@ impl Sim {
         if view.voters.contains(&node) && view.joint.is_none() {
             return true;
         }
+        if self.confirm_node(node).await.is_none() {
+            return false;
+        }
         if !self.net.trust_each_other(node, view.id) && view.learners.contains(&node) {
             // The survivor of a recovery has missed its key.
             self.new_host_joins(node).await;

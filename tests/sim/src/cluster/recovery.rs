@@ -1,13 +1,12 @@
 //! Turns the disk of one surviving node into a new cluster, as `arbiterd recover` does.
 
-use super::invariants::s8;
 use super::members::address;
 use super::random::Random;
 use super::sim::Sim;
+use arbiter_core::access::AccessList;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_core::time::UnixMs;
 use arbiter_raft::recovery::{Decision, Survivor};
-use arbiter_raft::types::entry_id;
 use std::time::Duration;
 
 /// How long an operator takes to start the recovered node.
@@ -40,8 +39,11 @@ impl Sim {
             incarnation: Incarnation(random.bits()),
             address: address(survivor),
             key: self.net.keys(survivor).own,
+            copy: Some(AccessList::clone(&self.net.keys(survivor).list)),
         };
-        s8::forget_missed(&self.trace, entry_id(&found.last));
+        for node in self.nodes() {
+            self.end_revocation(node);
+        }
         match found.recover(&disk, &decision) {
             Ok(state) => {
                 let index = state.applied.index.0;

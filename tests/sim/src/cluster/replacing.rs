@@ -3,7 +3,7 @@
 use super::keys::Keys;
 use super::members::{AGAIN_AFTER, TRIES};
 use super::sim::Sim;
-use super::trace::Revocation;
+use super::trace::{Revocation, RevokedHost};
 use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
 use arbiter_core::command::EntryId;
 use arbiter_core::ids::{Fingerprint, NodeId, TokenId};
@@ -53,12 +53,70 @@ impl Sim {
         Some(())
     }
 
+    /// `access revoke` of a node. Its host goes on running and forwarding.
+    pub async fn revoke_host(&self, node: NodeId) -> Option<()> {
+        let host = RevokedHost { node, acknowledged_ms: None, until_ms: None };
+        self.trace.with(|record| record.revoked_hosts.push(host));
+        self.revoke(AccessChange::RevokeNode { node }, self.net.keys(node).own).await?;
+
+        let now_ms = self.trace.now_ms();
+        self.trace.with(|record| {
+            let host = record.revoked_hosts.iter_mut().rfind(|host| host.node == node)?;
+            host.acknowledged_ms = Some(now_ms);
+            Some(())
+        })
+    }
+
+    pub fn is_revoked(&self, node: NodeId) -> bool {
+        self.trace.with(|record| {
+            record.revoked_hosts.iter().any(|host| host.node == node && host.until_ms.is_none())
+        })
+    }
+
+    pub(super) fn end_revocation(&self, node: NodeId) {
+        let now_ms = self.trace.now_ms();
+        self.trace.with(|record| {
+            for host in record.revoked_hosts.iter_mut().filter(|host| host.node == node) {
+                host.until_ms.get_or_insert(now_ms);
+            }
+        });
+    }
+
+    /// After a recovery, root confirms the people whom no admin has revoked.
+    pub async fn confirm_people(&self) -> Option<()> {
+        let state = self.state(self.leader()?)?;
+        let revoked = self.trace.with(|record| record.revoked.clone());
+
+        let mut people = state.access.unconfirmed.clone()?.people;
+        people.retain(|_, person| revoked.iter().all(|revoked| revoked.certificate != person.certificate));
+        let confirm = AccessChange::Confirm { people: people.into_keys().collect(), nodes: Vec::new() };
+        self.change_access(confirm).await.map(drop)
+    }
+
+    /// After a recovery, root confirms a node if the list has the key of its present host. Otherwise it needs a token.
+    pub(super) async fn confirm_node(&self, node: NodeId) -> Option<()> {
+        let state = self.state(self.leader()?)?;
+        if !state.access.has_unconfirmed_node(node) {
+            return Some(());
+        }
+
+        let keys = self.net.keys(node);
+        let is_revoked = |revoked: &Revocation| Some(&revoked.certificate) == keys.own.as_ref();
+        if !keys.are_accepted(node, &state.access)
+            || self.trace.with(|record| record.revoked.iter().any(is_revoked))
+        {
+            return self.new_host_joins(node).await;
+        }
+        self.change_access(AccessChange::Confirm { people: Vec::new(), nodes: vec![node] }).await.map(drop)
+    }
+
     /// `member invite`, and `arbiterd join` on a new host. The old one runs until the token is used.
     pub async fn new_host_joins(&self, node: NodeId) -> Option<()> {
         let (own, state) = self.grant(Grantee::Node(node)).await?;
         let AccessList { nodes, people, .. } = AccessList::clone(&state.access);
         let list = Arc::new(AccessList { nodes, people, ..AccessList::default() });
 
+        self.end_revocation(node);
         self.wipe(node, Duration::ZERO);
         self.net.admitted(node);
         self.net
@@ -76,13 +134,15 @@ impl Sim {
         for _ in 0..TRIES {
             if !self.staying().contains(&node) || is_acknowledged && self.votes(node) {
                 self.trace.with(|record| record.returning.remove(&node));
+                self.end_revocation(node);
                 return true;
             }
 
             if by_token && !is_acknowledged || self.needs_token(node) {
                 is_acknowledged = self.new_host_joins(node).await.is_some();
             } else if !is_acknowledged {
-                is_acknowledged = self.votes(node) || self.readmit(node).await;
+                is_acknowledged =
+                    self.votes(node) || self.confirm_node(node).await.is_some() && self.readmit(node).await;
             }
             tokio::time::sleep(AGAIN_AFTER).await;
         }

@@ -38,6 +38,8 @@ pub struct Proposed {
     pub about_to_stop: Vec<GatewayId>,
     /// The instance that the cluster was restarting.
     pub restarting: Option<InstanceId>,
+    /// The gateways that the log had as revoked.
+    pub revoked: Vec<GatewayId>,
 }
 
 #[derive(Debug, Clone)]
@@ -64,6 +66,15 @@ pub struct Revocation {
     pub entry: EntryId,
 }
 
+/// A host whose revocation an admin has asked for.
+#[derive(Debug, Clone)]
+pub struct RevokedHost {
+    pub node: NodeId,
+    pub acknowledged_ms: Option<u64>,
+    /// When a new host took its place, or a recovery may have lost the entry.
+    pub until_ms: Option<u64>,
+}
+
 #[derive(Debug, Default)]
 pub struct Record {
     /// The timeline: when, and what.
@@ -75,6 +86,7 @@ pub struct Record {
     pub history: BTreeMap<u64, (NodeId, Vec<Event>)>,
     pub acknowledged: Vec<Acknowledged>,
     pub revoked: Vec<Revocation>,
+    pub revoked_hosts: Vec<RevokedHost>,
     /// Times in which a pause was reported quiet.
     pub quiet: Vec<Quiet>,
     /// The beginning of the current quiet time, if there is one.

@@ -2,8 +2,10 @@
 
 use crate::access::{AccessChange, AccessList, Grantee, Invitation, Role, SecretText};
 use crate::access_copy::{AccessCopy, Offer, first_list};
-use crate::command::{Applied, Command, MemberStep};
-use crate::fixture::Cluster;
+use crate::command::{Applied, Cause, Command, MemberStep, Operation};
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{Cluster, LONG_MS, eni, gateway, route, set, tunnel};
+use crate::health::Code;
 use crate::ids::{Incarnation, NodeId};
 use crate::rules::proves;
 use crate::state::Membership::{self, In, Leaving, Removed, Vacant};
@@ -64,10 +66,9 @@ fn with_witness(place: Membership) -> Cluster {
 
 #[test]
 fn each_command_leads_from_each_place_to_one_other_or_changes_nothing() {
-    let replace = Command::Readmit { node: WITNESS, incarnation: None, address: None, by: "ops".to_owned() };
     // From `In`, `Vacant`, `Leaving` and `Removed`. `None`: it is refused.
     let table = [
-        (replace, [Some(In), Some(In), Some(Leaving), None]),
+        (replace(), [Some(In), Some(In), Some(Leaving), None]),
         (redeem("new"), [Some(In), Some(In), Some(Leaving), None]),
         (revoke(), [Some(Vacant), Some(Vacant), Some(Leaving), Some(Removed)]),
         (admit(), [Some(In), None, Some(Leaving), None]),
@@ -171,4 +172,152 @@ fn the_upgrade_repeats_a_revocation_that_a_file_has_undone() {
         supported_by: vec![NodeId(1)],
     });
     assert!(cluster.state.access.people.keys().eq(["rehired"]));
+}
+
+const ONE: NodeId = NodeId(1);
+
+/// The first gateway is revoked. Its node is no longer heard, and the others' probes still reach it.
+fn with_revoked_gateway() -> (Cluster, Evidence) {
+    let mut cluster = Cluster::reference();
+    cluster.led_by(3);
+    cluster.applies(access(AccessChange::RevokeNode { node: ONE }));
+    let evidence = Evidence::healthy(&cluster.state.policy).silent(1, LONG_MS);
+    (cluster, evidence)
+}
+
+#[test]
+fn routes_leave_a_revoked_gateway_at_once_for_any_path_that_is_not_dead() {
+    proves("access.revoked-gateway");
+    let healthy = Evidence::healthy(&Cluster::reference().state.policy);
+    for evidence in [healthy.clone(), healthy.tunnel_down(2, LONG_MS)] {
+        let (mut cluster, _) = with_revoked_gateway();
+        assert_eq!(cluster.action_for(1, &evidence), Some((tunnel(2), Cause::Failover)));
+        assert!(cluster.plan(&evidence).alarms.iter().any(|alarm| alarm.code == Code::NodeRevoked));
+        cluster.does(&evidence);
+        assert_eq!(cluster.path_of(1), tunnel(2));
+    }
+}
+
+#[test]
+fn nothing_moves_onto_a_revoked_gateway() {
+    proves("access.revoked-gateway");
+    let (mut cluster, evidence) = with_revoked_gateway();
+    for evidence in [evidence.clone().tunnel_down(2, LONG_MS), evidence.dead(2, LONG_MS)] {
+        assert_eq!(cluster.action_for(2, &evidence), None);
+        for cause in [Cause::Failover, Cause::UnknownGrace, Cause::TakenBack, Cause::Failback] {
+            assert!(cluster.intends(set(2, Some(eni(2)), 1), cause, &evidence).is_err(), "{cause}");
+        }
+    }
+
+    let pin = Operation::Pin { route: route(2), path: tunnel(1), reason: String::new() };
+    let switchover = Operation::Switchover { route: route(2), path: tunnel(1), reason: String::new() };
+    for operation in [pin, switchover] {
+        assert!(format!("{:?}", cluster.asked(operation)).contains("is revoked"));
+    }
+}
+
+#[test]
+fn a_revoked_gateway_that_is_dead_is_not_restarted() {
+    proves("access.revoked-gateway");
+    let (mut cluster, evidence) = with_revoked_gateway();
+    cluster.does(&evidence);
+    let dead = evidence.points_at(1, 2).dead(1, LONG_MS);
+    assert_eq!(cluster.plan(&dead).actions, []);
+
+    cluster.state.members.entry(ONE).or_default().is_revoked = false;
+    assert_eq!(cluster.only_action(&dead).cause, Cause::Remediate);
+}
+
+#[test]
+fn a_gateway_stays_revoked_until_the_disk_of_a_new_host_is_admitted() {
+    let (mut cluster, _) = with_revoked_gateway();
+    let healthy = Evidence::healthy(&cluster.state.policy);
+    cluster.applies(invite_for(Grantee::Node(ONE), "new"));
+    cluster.applies(redeem("new"));
+    assert_eq!(cluster.plan(&healthy).paths[&tunnel(1)].verdict, Verdict::Down);
+
+    cluster.applies(Command::Admit { node: ONE, incarnation: Incarnation(7) });
+    assert_eq!(cluster.plan(&healthy).paths[&tunnel(1)].verdict, Verdict::Up);
+}
+
+#[test]
+fn the_upgrade_finds_a_gateway_that_was_revoked_before() {
+    let mut cluster = Cluster::reference();
+    cluster.led_by(3);
+    cluster.state.rules_version = 9;
+    cluster.applies(access(AccessChange::RevokeNode { node: ONE }));
+    assert!(!cluster.state.is_revoked(&gateway(1)));
+
+    let supported_by = vec![NodeId(2), WITNESS];
+    cluster.applies(Command::RaiseRules { stamp: cluster.stamp(), version: 10, supported_by });
+    assert!(cluster.state.is_revoked(&gateway(1)) && !cluster.state.is_revoked(&gateway(2)));
+}
+
+#[test]
+fn a_token_brings_a_new_host_and_so_ends_the_lock_of_the_old_one() {
+    let mut cluster = with_witness(In);
+    cluster.told(Operation::MayGo {
+        node: WITNESS,
+        reason: "a new instance".to_owned(),
+        for_ms: 1_800_000,
+        new_disk: false,
+        owner: String::new(),
+        is_down: false,
+    });
+    assert!(cluster.state.leave_of(WITNESS).is_some());
+
+    cluster.applies(redeem("new"));
+    assert_eq!(cluster.state.leave_of(WITNESS), None);
+}
+
+fn replace() -> Command {
+    Command::Readmit { node: WITNESS, incarnation: None, address: None, by: "ops".to_owned() }
+}
+
+#[test]
+fn a_new_disk_keeps_the_key_although_a_token_is_unused_except_in_a_released_log() {
+    for (rules_version, keeps_key) in [(9, false), (10, true)] {
+        let mut cluster = with_witness(In);
+        cluster.state.rules_version = rules_version;
+        cluster.applies(replace());
+        assert_eq!(cluster.state.access.nodes.contains_key(&WITNESS), keeps_key);
+    }
+}
+
+#[test]
+fn after_a_recovery_people_tokens_and_nodes_count_only_when_they_are_confirmed() {
+    proves("access.confirmed-after-recovery");
+    let mut cluster = with_witness(In);
+    grant(&mut cluster, "trusted", "trusted");
+    grant(&mut cluster, "former", "former");
+    cluster.recovered_on(1);
+
+    assert!(cluster.state.access.people.is_empty());
+    assert!(cluster.state.access.has_unconfirmed_certificate("holder", UnixMs(0)));
+    for command in [redeem("new"), replace(), step(MemberStep::Add), admit()] {
+        assert!(matches!(cluster.apply(command.clone()), Applied::Refused(_)), "{command:?}");
+    }
+
+    let people = vec!["trusted".to_owned(), "holder".to_owned()];
+    let confirm = access(AccessChange::Confirm { people, nodes: vec![WITNESS] });
+    cluster.applies(confirm.clone());
+    assert_eq!(cluster.apply(confirm), Applied::Repeated);
+    assert!(cluster.state.access.people.keys().eq(["trusted"]));
+    assert!(!cluster.state.access.has_unconfirmed_certificate("holder", UnixMs(0)));
+    cluster.applies(replace());
+
+    cluster.recovered_on(1);
+    assert!(cluster.state.access.people.is_empty(), "a second recovery");
+    assert!(cluster.state.access.has_unconfirmed_certificate("holder", UnixMs(0)));
+}
+
+#[test]
+fn a_revocation_leaves_nothing_to_confirm() {
+    let mut cluster = with_witness(In);
+    grant(&mut cluster, "former", "former");
+    cluster.recovered_on(1);
+
+    cluster.applies(access(AccessChange::Revoke { name: "former".to_owned() }));
+    cluster.applies(access(AccessChange::Confirm { people: vec!["former".to_owned()], nodes: Vec::new() }));
+    assert!(cluster.state.access.has_revoked("former"));
 }

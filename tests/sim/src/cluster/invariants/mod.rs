@@ -105,6 +105,7 @@ pub fn check(sim: &Sim) {
         found.extend(s5::check(record, &sim.policy));
         found.extend(s6::check(record));
         found.extend(s7::replacements(record));
+        found.extend(s8::moves_onto_revoked_hosts(record));
         found
     };
     // The checks use rules of the core, which must not have the planted bug.

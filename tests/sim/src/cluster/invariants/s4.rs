@@ -105,6 +105,11 @@ fn verdict_on(policy: &Policy, evidence: &Evidence, path: &Path) -> Verdict {
     verdict::path(policy, evidence, path).verdict
 }
 
+fn is_revoked(proposed: &Proposed, path: &PathId) -> bool {
+    let gateway = proposed.policy.path(path).and_then(|path| path.gateway.as_ref());
+    gateway.is_some_and(|gateway| proposed.revoked.contains(gateway))
+}
+
 /// Whether the gateway of this path is `Down`.
 fn has_dead_gateway(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
     let gateway = policy.path(path).and_then(|path| policy.gateway(path.gateway.as_ref()?));
@@ -134,7 +139,10 @@ pub fn check(record: &Record) -> Vec<Violation> {
         if policy.address_of(path).is_some() {
             continue;
         }
-        let says_of = |path: &PathId| policy.path(path).map(|path| verdict_on(policy, evidence, path));
+        let says_of = |path: &PathId| match is_revoked(proposed, path) {
+            true => Some(Verdict::Down),
+            false => policy.path(path).map(|path| verdict_on(policy, evidence, path)),
+        };
         // The assigned path, if the route leaves that. It may also leave one to which somebody has moved it by hand.
         let found_on =
             before.as_ref().and_then(|target| policy.path_by_target(route, target)).map(|it| &it.id);
@@ -149,13 +157,16 @@ pub fn check(record: &Record) -> Vec<Violation> {
                     format!("{id} takes {} off {left:?}, which its evidence doesn't call Down", route.id);
                 found.push(Violation::new("S4", says));
             } else if !loses_packets
-                && down.iter().all(|left| is_outdated(record, policy, *id, evidence, left))
+                && down.iter().all(|left| {
+                    !is_revoked(proposed, left) && is_outdated(record, policy, *id, evidence, left)
+                })
             {
                 let says = format!("{id} takes {} off {down:?}, which has long been working again", route.id);
                 found.push(Violation::new("S4", says));
             }
         }
-        let cannot_wait = left.iter().any(|left| has_dead_gateway(policy, evidence, left));
+        let cannot_wait =
+            left.iter().any(|left| has_dead_gateway(policy, evidence, left) || is_revoked(proposed, left));
         let is_open = |other: &PathId| !is_closed(proposed, evidence, other, cannot_wait);
         let others = || route.paths.iter().filter(|other| *other != path && is_open(other));
         let worse = says_of(path) == Some(Verdict::Down)

@@ -196,7 +196,7 @@ fn working_majority(sim: &Sim, is_connected: impl Fn(NodeId, NodeId) -> bool) ->
         .max_by_key(|set| (set.len(), leader.is_some_and(|it| set.contains(&it))))
 }
 
-/// Whether the node's process runs, gets its CPU time, and stores entries in time.
+/// Whether the node's process runs, gets its CPU time, stores entries in time, and is trusted.
 fn works(sim: &Sim, node: NodeId) -> bool {
     let now_ms = sim.trace.now_ms();
     let runs = sim.with(node, |host| {
@@ -211,6 +211,7 @@ fn works(sim: &Sim, node: NodeId) -> bool {
     };
     runs == Some(true)
         && !sim.truth.host_is_dead(node)
+        && !sim.is_revoked(node)
         && !sim.trace.with(halts)
         && !sim.net.waiting_for_admission().contains(&node)
 }

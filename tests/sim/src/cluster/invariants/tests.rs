@@ -46,7 +46,8 @@ fn record(calls: &[(u64, Mutation, u64)]) -> Record {
         let (action, from, cause, evidence) = (intended(mutation), None, Cause::Failover, None);
         record.accepted.insert(id, Accepted { at_ms: *sent_ms, action, from, cause, evidence });
         let (at_ms, by, policy) = (*sent_ms, NodeId(1), Arc::clone(&policy));
-        let proposed = Proposed { at_ms, by, policy, about_to_stop: Vec::new(), restarting: None };
+        let proposed =
+            Proposed { at_ms, by, policy, about_to_stop: Vec::new(), restarting: None, revoked: Vec::new() };
         record.proposed.insert(id, proposed);
         let (cluster, entry) = (ClusterId::default(), LogIndex(1));
         let call = Call { cluster, intent: id, entry, mutation: mutation.clone(), role: None };

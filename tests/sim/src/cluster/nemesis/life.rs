@@ -111,7 +111,7 @@ impl Life<'_> {
     /// The host goes on running for a while, and must do no harm.
     async fn revoke_node(&mut self, node: NodeId) -> Option<()> {
         self.leaves(node);
-        if self.sim.revoke(AccessChange::RevokeNode { node }, self.sim.net.keys(node).own).await.is_some() {
+        if self.sim.revoke_host(node).await.is_some() {
             self.sim.trace.landed("node-revoked");
         }
         between(self.random, 0, 6_000).await;
@@ -142,6 +142,7 @@ impl Life<'_> {
         self.random.shuffle(&mut lost);
         lost.iter().for_each(|node| self.leaves(*node));
         until(100, 100, || sim.leader().is_some()).await;
+        sim.confirm_people().await;
         for node in lost {
             self.change_people().await;
             let by_token = self.random.chance(250);
