@@ -15,6 +15,7 @@ use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Answered, Event, NewEvent};
 use arbiter_proto::words::printable;
+use arbiter_tls::Role;
 use std::io::{BufRead, ErrorKind, Read, Write};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -415,6 +416,17 @@ impl<'a, 't> Session<'a, 't> {
     /// Whether an operator can be asked.
     pub(crate) const fn can_ask(&self) -> bool {
         self.terminal.answers.is_some()
+    }
+
+    /// For a command with several calls: the nodes would refuse only the one that needs the role, after the others are done.
+    pub(crate) fn require_admin(&self, name: &str) -> Result<(), Failure> {
+        match self.client.role() {
+            Some(role) if role < Role::Admin => {
+                let why = format!("you have the role `{}`, and this needs the role `admin`", role.name());
+                Err(refused(name, &why))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Asks the operator for confirmation. The time limit does not run while the operator thinks.

@@ -13,7 +13,7 @@ pub use read::{Confirmation, Reply, STATUS_WITHIN, View};
 
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::{AccessReply, AskedNode, GetAccessRequest};
-use arbiter_tls::{Credentials, Dialer, Meant, Who};
+use arbiter_tls::{Credentials, Dialer, Meant, Role, Who};
 use error::{AttemptError, NO_ANSWER, not_connected};
 use read::Fallback;
 use std::time::Duration;
@@ -60,6 +60,14 @@ pub struct Client {
 }
 
 impl Client {
+    /// The role that this client's certificate has. Root on a node is a viewer. `None` without TLS.
+    pub fn role(&self) -> Option<Role> {
+        match self.credentials.as_ref()?.identity().who {
+            Who::Person { role, .. } => Some(role),
+            Who::Node(_) | Who::Guest => Some(Role::Viewer),
+        }
+    }
+
     /// Tries these addresses (`host:port`) in this order, and does not connect yet. With credentials, it accepts only
     /// nodes of the cluster in the certificate.
     pub fn new(addresses: Vec<String>, credentials: Option<Credentials>) -> Self {

@@ -1,19 +1,24 @@
 //! `notify add|remove|test`.
 
-use super::access;
 use super::action::unknown;
 use super::policy_apply::NextPolicy;
 use super::policy_file::{File, in_force, parsed};
+use super::{access, preview};
 use crate::cli::{NotifyCommand, PolicyChangeArgs, ReceiverArgs};
 use crate::client::{Admin, Kind};
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::session::Session;
+use crate::session::{Session, refused};
 use crate::view::who;
 use arbiter_core::health::Severity;
 use arbiter_core::policy::{Choice, Policy, Receiver, ReceiverKind};
 use arbiter_proto::v1::change_access_request::Change;
-use arbiter_proto::v1::{GetPolicyReply, SetSecret, TestNotificationRequest, Written};
+use arbiter_proto::v1::operate_request::Operation;
+use arbiter_proto::v1::{
+    ApplyPolicy, GetPolicyReply, GetPolicyRequest, SetSecret, TestNotificationRequest, Written,
+};
+use std::collections::BTreeSet;
+use std::path::Path;
 
 const ADD: &str = "notify add";
 const REMOVE: &str = "notify remove";
@@ -29,17 +34,20 @@ pub(crate) async fn run(command: &NotifyCommand, session: &mut Session<'_, '_>) 
 }
 
 async fn add(args: &ReceiverArgs, session: &mut Session<'_, '_>) -> Result<Written, Failure> {
-    let active = in_force(ADD, session).await?;
+    session.require_admin(ADD)?;
+    let request = GetPolicyRequest { asking: session.asking(), with_previous: true };
+    let send = async |admin: &mut Admin, request| admin.get_policy(request).await;
+    let active: GetPolicyReply = session.read(ADD, request, send).await?;
+
     let mut policy = parsed(&active)?;
+    let kept_secrets = kept_secrets(&policy, &active);
     let receiver = put_receiver(&mut policy, args)?;
     let next = next_policy(ADD, &policy, active)?;
 
-    if let Some(name) = receiver.secret {
-        let secret = Some(ask_for_secret(args.kind, session)?);
-        access::change(ADD, Change::SetSecret(SetSecret { name, secret }), session).await?;
-    }
-    if !next.diff.same {
-        next.commit(PolicyChangeArgs::default(), session).await?;
+    match &receiver.secret {
+        Some(name) if kept_secrets.contains(name) => replace_secret(name, args.kind, &next, session).await?,
+        Some(name) => add_secret(name, args.kind, &next, session).await?,
+        None => commit(&next, session).await?,
     }
     until_known_to_nodes(session).await?;
 
@@ -53,6 +61,79 @@ async fn add(args: &ReceiverArgs, session: &mut Session<'_, '_>) -> Result<Writt
     })?;
     let says = [vec![format!("the receiver `{name}` is added")], tested.says].concat();
     Ok(Written { command: ADD.to_owned(), says, ..tested })
+}
+
+/// The secrets of the policy in force, and of the one to which a rollback returns.
+fn kept_secrets(policy: &Policy, active: &GetPolicyReply) -> BTreeSet<String> {
+    let toml = active.previous_toml.as_deref().unwrap_or_default();
+    let previous = arbiter_config::parse_policy(Path::new("the previous policy"), toml);
+
+    let receivers = previous.iter().flat_map(|(previous, _)| &previous.receivers).chain(&policy.receivers);
+    receivers.filter_map(|receiver| receiver.secret.clone()).collect()
+}
+
+/// Nobody can read the old secret to put it back. So the leader is asked first whether it accepts the policy.
+async fn replace_secret(
+    name: &str,
+    kind: ReceiverKind,
+    next: &NextPolicy,
+    session: &mut Session<'_, '_>,
+) -> Result<(), Failure> {
+    let secret = ask_for_secret(kind, session)?;
+    if !next.diff.same {
+        let version = next.diff.policy_version.saturating_add(1);
+        let apply = ApplyPolicy { version, toml: next.toml.clone(), ..ApplyPolicy::default() };
+        let change = preview::change(Operation::ApplyPolicy(apply), session);
+        let view = preview::ask(ADD, ADD, String::new(), change, session).await?;
+        // The leader advises this command if it lacks the secret. Then there is none to lose.
+        if !view.accepted && !view.refusal.contains("`arbiterctl notify add") {
+            return Err(refused(ADD, &view.refusal));
+        }
+    }
+
+    set_secret(name, Some(secret), session).await?;
+    commit(next, session).await.map_err(|failure| Failure {
+        what: format!("the secret `{name}` is replaced, but the other values are not: {}", failure.what),
+        hints: vec!["run the command again".to_owned()],
+        ..failure
+    })
+}
+
+/// The leader accepts no receiver without its secret. So that comes first, and goes again if the receiver is refused.
+async fn add_secret(
+    name: &str,
+    kind: ReceiverKind,
+    next: &NextPolicy,
+    session: &mut Session<'_, '_>,
+) -> Result<(), Failure> {
+    let secret = ask_for_secret(kind, session)?;
+    set_secret(name, Some(secret), session).await?;
+
+    let Err(failure) = commit(next, session).await else { return Ok(()) };
+    if failure.exit != Exit::Failed {
+        return Err(failure);
+    }
+    session.reset_deadline();
+    match set_secret(name, None, session).await {
+        Ok(()) => Err(failure),
+        Err(_) => Err(failure.hint(format!("the nodes keep the secret `{name}`, which no receiver uses"))),
+    }
+}
+
+async fn set_secret(
+    name: &str,
+    secret: Option<String>,
+    session: &mut Session<'_, '_>,
+) -> Result<(), Failure> {
+    let change = Change::SetSecret(SetSecret { name: name.to_owned(), secret });
+    access::change(ADD, change, session).await.map(drop)
+}
+
+async fn commit(next: &NextPolicy, session: &mut Session<'_, '_>) -> Result<(), Failure> {
+    if !next.diff.same {
+        next.commit(PolicyChangeArgs::default(), session).await?;
+    }
+    Ok(())
 }
 
 /// Adds the receiver, or changes in an existing one what the flags name.

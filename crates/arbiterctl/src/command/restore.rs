@@ -51,6 +51,9 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
         session.show(&view)?;
         return Ok(Exit::Ok);
     }
+    if applied.is_some() {
+        session.require_admin(name)?;
+    }
     if !args.yes {
         let all: Vec<&str> = steps.iter().map(|step| step.does.as_str()).collect();
         let taken = Utc(who(&backup.answered).wall_ms);
