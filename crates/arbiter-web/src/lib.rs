@@ -8,7 +8,7 @@
 //! | `/leader` | 200 if the node leads, and a majority has just acknowledged it |
 //! | `/metrics` | metrics for Prometheus |
 //!
-//! The port is read-only and shows no secrets: no request can start an operation. However many clients ask, the control loop
+//! The port is read-only, and shows no secrets and no names or reasons of operators. However many clients ask, the control loop
 //! gets at most four requests per second from here, and [`Bounds`] limits the connections.
 
 mod cache;

@@ -14,10 +14,7 @@ const LEADER_LIMIT: Duration = Duration::from_millis(1_500);
 /// How long this node may take. Both limits together are shorter than the lifetime of a connection.
 const OWN_LIMIT: Duration = Duration::from_secs(1);
 
-/// The number of events on the page.
-const EVENTS: u32 = 30;
-
-/// What the status port needs from its node.
+/// What the status port needs from its node. Anybody can read the port, so no answer may have an operator's name or reason.
 #[async_trait]
 pub trait Source: Send + Sync + 'static {
     /// A current snapshot of the control loop.
@@ -38,11 +35,8 @@ pub trait Source: Send + Sync + 'static {
         BTreeMap::new()
     }
 
-    /// The same answer as for `arbiterctl status`.
-    async fn status(&self, stale: bool) -> Result<v1::StatusReply, String>;
-
-    /// The same answer as for `arbiterctl history`: the newest `limit` events, newest last.
-    async fn history(&self, stale: bool, limit: u32) -> Result<Vec<v1::Event>, String>;
+    /// The status and the newest events: the leader's, unless `stale` asks for this node's own.
+    async fn view(&self, stale: bool) -> Result<v1::PublicView, String>;
 
     /// The last 24 hours, as this node has seen them.
     async fn today(&self) -> Result<Today, String>;
@@ -71,8 +65,8 @@ pub(super) async fn page_data(source: &dyn Source) -> Result<PageData, String> {
 }
 
 async fn read(source: &dyn Source, stale: bool) -> Result<PageData, String> {
-    let status = source.status(stale).await?;
-    let events = source.history(stale, EVENTS).await?;
+    let v1::PublicView { status, events } = source.view(stale).await?;
+    let status = status.ok_or("the leader's answer has no status")?;
     let wall_ms = status.answered.as_ref().map_or(0, |answered| answered.wall_ms);
     let (today, other_pages) = (source.today().await?, source.other_pages());
     Ok(PageData { status, events, today, wall_ms, other_pages })

@@ -68,6 +68,7 @@ use arbiter_proto::v1::join_server::JoinServer;
 use arbiter_proto::v1::notify_server::NotifyServer;
 use arbiter_proto::v1::report_deltas_server::ReportDeltasServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
+use arbiter_proto::v1::status_port_server::StatusPortServer;
 use arbiter_raft::{MemberSettings, RaftNode};
 use arbiter_setup::tunnels::Secret;
 use arbiter_web::day::Diary;
@@ -237,11 +238,11 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         control: control.clone(),
         raft: raft.clone(),
         peers,
-        own_alarms: own_alarms.clone(),
+        own_alarms,
         channels,
         clock,
     });
-    let (diary, notified) = (Diary::default(), own_alarms.notified.clone());
+    let (diary, notified) = (Diary::default(), notifications.own_alarms.notified.clone());
     let parts = (Arc::clone(&notifications), notified, diary.clone());
     tasks.keep("notifications", parts, |(host, results, diary)| {
         arbiter_notify::run(host, results, diary.writer())
@@ -254,9 +255,9 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         diary.clone(),
     ));
     if let Some(http) = http {
-        let (admin, control) = (Arc::clone(&admin), control.clone());
+        let admin = Arc::clone(&admin);
         let source =
-            status_port::NodeSource { admin, control, own_alarms, diary, other_pages: local.pages.clone() };
+            status_port::NodeSource { admin, trust: trust.clone(), diary, other_pages: local.pages.clone() };
         status_port::start(&tasks, http, source, lease_ms);
     }
     let reports = ReportService::new(control.clone(), raft.clone(), codec);
@@ -279,6 +280,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .add_service(JoinServer::from_arc(Arc::clone(&access)).max_decoding_message_size(GUEST_REQUEST_BYTES))
         .add_service(AccessPeerServer::from_arc(access))
         .add_optional_service(hand)
+        .add_service(StatusPortServer::from_arc(Arc::clone(&admin)))
         .add_service(AdminServer::from_arc(admin).max_decoding_message_size(REQUEST_BYTES))
         .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), tasks.stop().cancelled_owned());
     Ok(Node {

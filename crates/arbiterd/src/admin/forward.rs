@@ -8,6 +8,7 @@ use arbiter_proto::v1::access_peer_client::AccessPeerClient;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::hand_client::HandClient;
 use arbiter_proto::v1::notify_client::NotifyClient;
+use arbiter_proto::v1::status_port_client::StatusPortClient;
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -98,6 +99,11 @@ impl Peers {
 
     pub fn access(&self, node: NodeId) -> Result<AccessPeerClient<Channel>, Status> {
         self.channels(node).map(|channels| AccessPeerClient::new(channels.usual))
+    }
+
+    pub fn status_port(&self, node: NodeId) -> Result<StatusPortClient<Channel>, Status> {
+        let client = StatusPortClient::new(self.channels(node)?.usual);
+        Ok(client.max_decoding_message_size(ANSWER_LIMIT))
     }
 
     /// The service `Notify`. Its caller sets the timeout.

@@ -1,20 +1,26 @@
 //! The calls that only read. The leader answers them. Without one, this node answers with its own view, and says so.
 
+mod anonymous;
+
 use super::forward::with_read_timeout;
-use super::{AdminService, events, explain, forward, forwarded, status};
+use super::{AdminService, events, explain, forward, forwarded, is_confirmed, status, unavailable};
 use arbiter_config::render_policy;
 use arbiter_control::Snapshot;
 use arbiter_core::availability::Period;
 use arbiter_core::time::UnixMs;
 use arbiter_proto::v1::admin_client::AdminClient;
+use arbiter_proto::v1::status_port_server::StatusPort;
 use arbiter_proto::{availability, v1};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 /// The most events in one answer.
 const EVENTS_LIMIT: usize = 1_000;
+
+/// The number of events on the status page.
+const PUBLIC_EVENTS: usize = 30;
 
 /// How long a read waits for the end of an election. A handover takes a tenth of a second, and a client waits for some seconds.
 const ELECTION_TAKES: Duration = Duration::from_millis(1_500);
@@ -70,6 +76,38 @@ impl AdminService {
         let message = with_read_timeout(v1::StatusRequest { asking: forwarded(request.asking) });
         let own = |snapshot: &Snapshot, answered| Ok(status::reply(snapshot, &self.diary.lines(), answered));
         self.read(request.asking, |mut leader| async move { leader.status(message).await }, own).await
+    }
+
+    /// What the status page shows: the leader's view, or else this node's own.
+    pub(crate) async fn public_view(&self, stale: bool) -> Result<v1::PublicView, Status> {
+        let asking = v1::Asking { stale, forwarded: false };
+        let read = || self.read_public_view(asking);
+        self.across_election(Some(asking), read, is_settled_view).await.map(Response::into_inner)
+    }
+
+    async fn read_public_view(&self, asking: v1::Asking) -> Result<v1::PublicView, Status> {
+        let mut not_asked = None;
+        if let Some(leader) = self.other_leader(&asking) {
+            let request = with_read_timeout(v1::PublicViewRequest {});
+            match self.peers.status_port(leader)?.view(request).await {
+                Ok(view) => return Ok(view.into_inner()),
+                Err(error) => not_asked = Some(forward::leader_error(&error)),
+            }
+        }
+
+        let (_, answered) = self.snapshot(&asking, not_asked).await?;
+        let snapshot = self.public_snapshot().await?;
+        Ok(v1::PublicView {
+            status: Some(status::reply(&snapshot, &self.diary.lines(), answered)),
+            events: events::newest(&snapshot.state, 0, PUBLIC_EVENTS, ""),
+        })
+    }
+
+    /// A snapshot for readers who have not logged in.
+    pub(crate) async fn public_snapshot(&self) -> Result<Snapshot, Status> {
+        let mut snapshot = self.control.snapshot_of(anonymous::state).await.map_err(unavailable)?;
+        self.own_alarms.add_to(&mut snapshot);
+        Ok(snapshot)
     }
 
     pub(super) async fn read_history(
@@ -137,6 +175,19 @@ impl AdminService {
         };
         self.read(request.asking, |mut leader| async move { leader.availability(message).await }, own).await
     }
+}
+
+#[tonic::async_trait]
+impl StatusPort for AdminService {
+    async fn view(&self, _: Request<v1::PublicViewRequest>) -> Result<Response<v1::PublicView>, Status> {
+        self.read_public_view(v1::Asking { stale: false, forwarded: true }).await.map(Response::new)
+    }
+}
+
+fn is_settled_view(view: &v1::PublicView) -> bool {
+    view.status
+        .as_ref()
+        .is_some_and(|status| is_confirmed(status.answered.as_ref()) && !status.leader.is_empty())
 }
 
 /// Returns the first reply that is not premature, or the last one that an election leaves time for.

@@ -39,17 +39,13 @@ impl Source for Canned {
         Ok((self.snapshot)())
     }
 
-    async fn status(&self, stale: bool) -> Result<v1::StatusReply, String> {
+    async fn view(&self, stale: bool) -> Result<v1::PublicView, String> {
         if self.stuck || (self.leaderless && !stale) {
             std::future::pending::<()>().await;
         }
-        let mut status = canned::replies(&(self.snapshot)()).0;
+        let (mut status, events) = canned::replies(&(self.snapshot)());
         status.answered.as_mut().unwrap().linearizable = !stale;
-        Ok(status)
-    }
-
-    async fn history(&self, _stale: bool, _limit: u32) -> Result<Vec<v1::Event>, String> {
-        Ok(canned::replies(&(self.snapshot)()).1)
+        Ok(v1::PublicView { status: Some(status), events })
     }
 
     async fn today(&self) -> Result<Today, String> {

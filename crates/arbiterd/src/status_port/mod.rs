@@ -10,12 +10,11 @@ mod situations;
 mod tests;
 
 use crate::admin::AdminService;
-use crate::own_alarms::OwnAlarms;
 use crate::port;
 use crate::tasks::Tasks;
-use arbiter_control::{Control, Snapshot};
+use crate::trust::Trust;
+use arbiter_control::Snapshot;
 use arbiter_proto::v1;
-use arbiter_proto::v1::admin_server::Admin;
 use arbiter_web::day::{Diary, Today};
 use arbiter_web::line::LineDays;
 use arbiter_web::{Bounds, Source};
@@ -24,7 +23,6 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
-use tonic::Request;
 
 /// Opens the port, if it is configured.
 ///
@@ -48,11 +46,10 @@ pub(crate) fn start(tasks: &Tasks, listener: std::net::TcpListener, source: Node
     });
 }
 
-/// The source of a running node: its control loop and its `Admin` service.
+/// The source of a running node. The port has no login, so it gets only what is made from a state without operators' names and reasons.
 pub(crate) struct NodeSource {
     pub admin: Arc<AdminService>,
-    pub control: Control,
-    pub own_alarms: OwnAlarms,
+    pub trust: Trust,
     pub diary: Diary,
     pub other_pages: BTreeMap<String, String>,
 }
@@ -60,13 +57,11 @@ pub(crate) struct NodeSource {
 #[async_trait]
 impl Source for NodeSource {
     async fn snapshot(&self) -> Result<Snapshot, String> {
-        let mut snapshot = self.control.snapshot().await.map_err(|error| error.to_string())?;
-        self.own_alarms.add_to(&mut snapshot);
-        Ok(snapshot)
+        self.admin.public_snapshot().await.map_err(|status| status.message().to_owned())
     }
 
     fn certificate_days_left(&self) -> Option<u64> {
-        self.own_alarms.trust.days_left()
+        self.trust.days_left()
     }
 
     fn line_days(&self) -> LineDays {
@@ -77,21 +72,11 @@ impl Source for NodeSource {
         self.other_pages.clone()
     }
 
-    async fn status(&self, stale: bool) -> Result<v1::StatusReply, String> {
-        let asking = Some(v1::Asking { stale, forwarded: false });
-        let reply = self.admin.status(Request::new(v1::StatusRequest { asking })).await;
-        reply.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
-    }
-
-    async fn history(&self, stale: bool, limit: u32) -> Result<Vec<v1::Event>, String> {
-        let asking = Some(v1::Asking { stale, forwarded: false });
-        let request = v1::HistoryRequest { asking, limit, ..v1::HistoryRequest::default() };
-        let reply = self.admin.history(Request::new(request)).await;
-        reply.map(|reply| reply.into_inner().events).map_err(|status| status.message().to_owned())
+    async fn view(&self, stale: bool) -> Result<v1::PublicView, String> {
+        self.admin.public_view(stale).await.map_err(|status| status.message().to_owned())
     }
 
     async fn today(&self) -> Result<Today, String> {
-        let snapshot = self.control.snapshot().await.map_err(|error| error.to_string())?;
-        Ok(self.diary.today(&snapshot))
+        Ok(self.diary.today(&self.snapshot().await?))
     }
 }

@@ -71,7 +71,11 @@ pub async fn until_followers(cluster: &mut Cluster, admin: &Person, count: usize
 }
 
 pub async fn joined() -> (Cluster, Person) {
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    joined_with(&Plan::default()).await
+}
+
+pub async fn joined_with(plan: &Plan) -> (Cluster, Person) {
+    let mut cluster = Cluster::prepare(plan).await;
     let admin = init(&cluster, "admin").await;
     for member in [WITNESS, ONE, TWO] {
         join(&cluster.newcomer(member.name()), &token(&admin, member)).await.says(0, "has its key");

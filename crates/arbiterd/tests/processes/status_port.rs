@@ -1,6 +1,8 @@
 //! The status ports of real processes: health checks, metrics and the page.
 
 use crate::cluster::{ALL, Cluster, Node, ONE, PATIENCE, Plan, TWO, WITNESS};
+use crate::joining::{joined_with, new_colleague};
+use arbiter_core::rules::proves;
 use arbiter_pki::Validity;
 
 /// The status code and the body of one answer. `None` if nothing listens there.
@@ -100,4 +102,59 @@ async fn the_days_until_a_certificate_expires_are_a_metric() {
     renew(&cluster, 59);
     let renewed = async |cluster: &mut Cluster| days(cluster).await.filter(|left| *left > 50.0);
     cluster.until("the days of the new one", renewed).await;
+}
+
+/// The names and reasons of the test below all have this word.
+const PRIVATE: &str = "hush";
+
+async fn check_anonymous(cluster: &Cluster, after: &str) {
+    for member in ALL {
+        for path in ["/", "/metrics", "/live", "/ready", "/leader"] {
+            let (_, text) = asked(cluster, member, path).await.expect("an answer");
+            assert!(!text.contains(PRIVATE), "{path} of {member} after `{after}`: {text}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn names_and_reasons_of_operators_need_a_login() {
+    proves("access.anonymous-status-port");
+    let (mut cluster, admin) = joined_with(&Plan { status_ports: true, ..Plan::default() }).await;
+    let colleague = new_colleague(&cluster, &admin, "hush-name").await;
+
+    // Each with a text of the page that shows its effect.
+    let steps = [
+        ("pin private-1 tunnel-1 --reason hush-pin --yes", "pinned to tunnel-1"),
+        ("may-go witness --reason hush-lock --owner hush-job --wait --yes", "may go for"),
+        ("may-go witness --done --owner hush-job --yes", "end the permission to go"),
+        ("drain strongswan-2 --reason hush-drain --wait --yes", "leaving tunnel-2"),
+        ("pause --reason hush-pause", "nothing is moved: reason not shown (by an operator"),
+    ];
+    for (line, effect) in steps {
+        colleague.ctl(line).await.says(0, "");
+        for member in ALL {
+            let shows = async |cluster: &mut Cluster| {
+                asked(cluster, member, "/").await?.1.contains(effect).then_some(())
+            };
+            cluster.until(effect, shows).await;
+        }
+        check_anonymous(&cluster, line).await;
+    }
+
+    // The texts of alarms, and their records in the history.
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
+    let is_recorded = async |cluster: &mut Cluster| {
+        let events = cluster.history(ONE).await.ok()?;
+        events
+            .into_iter()
+            .find(|event| event.kind == "problem-began" && event.reasons.concat().contains(PRIVATE))
+    };
+    let recorded = cluster.until("a problem that quotes the pause", is_recorded).await;
+    let shows = async |cluster: &mut Cluster| {
+        asked(cluster, ONE, "/").await?.1.contains(&recorded.summary).then_some(())
+    };
+    cluster.until("the problem on the page", shows).await;
+    check_anonymous(&cluster, "a problem").await;
+
+    assert!(admin.ctl("status").await.out.contains("hush-pause (by hush-name"));
 }
