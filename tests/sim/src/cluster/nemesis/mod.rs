@@ -244,6 +244,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "policy-typo" if second::has_two_tunnels => second::admins::policy_typo,
     "token-race" if second::any => second::admins::token_race,
     "outage-reported" if second::has_two_tunnels => second::admins::outage_reported,
+    "gateway-revoked" if second::has_two_tunnels => second::admins::gateway_revoked,
     ;
     "backup" if second::any => second::everyday::backup,
     "flood" if second::any => second::everyday::flood,

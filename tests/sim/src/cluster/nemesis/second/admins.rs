@@ -1,7 +1,8 @@
-//! What admins do over the years: they edit the policy, give out tokens, and ask for the availability.
+//! What admins do over the years: they edit the policy, give out tokens, revoke a gateway, and ask for the availability.
 
 use super::{Scene, over_two_tunnels, wait};
 use crate::cluster::installation::{NOBODY, site_of};
+use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::nemesis::until;
 use crate::cluster::packets::{self, host};
 use crate::cluster::sim::Sim;
@@ -25,6 +26,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A trial takes the time of its slowest probe and five seconds. A new leader begins it again.
 const ROLLED_BACK_WITHIN_S: u32 = 30;
+
+/// The entry, a plan and a call. If the revoked node has led, an election too.
+const LEAVES_REVOKED_WITHIN_MS: u64 = 4_000;
 
 const OUTAGE_S: u64 = 20;
 
@@ -90,6 +94,38 @@ fn with_typo(sim: &Sim, policy: &Policy, site: usize) -> Option<Policy> {
         (probe.target, probe.other_targets) = (host(site, NOBODY).into(), Vec::new());
     }
     (wrong != *policy).then_some(wrong)
+}
+
+/// The gateway that carries a route is revoked, and goes on forwarding. Then the route's new tunnel fails, and at last a new host joins.
+pub async fn gateway_revoked(scene: Scene) -> Option<()> {
+    let sim = scene.sim.clone();
+    let is_whole = sim.net.waiting_for_admission().is_empty() && sim.all_are_back();
+    if !is_whole || sim.trace.with(|record| std::mem::replace(&mut record.is_rebuilding, true)) {
+        return None;
+    }
+
+    let played = revoke_gateway_in_use(&scene).await;
+    sim.trace.with(|record| record.is_rebuilding = false);
+    played
+}
+
+async fn revoke_gateway_in_use(scene: &Scene) -> Option<()> {
+    let sim = &scene.sim;
+    let wanted = sim.wanted();
+    let route = over_two_tunnels(&wanted)?;
+    let node = scene.gateway_of(route)?;
+    let is_trusted = || scene.gateway_of(route) != Some(node);
+
+    sim.trace.with(|record| record.returning.insert(node));
+    if sim.revoke_host(node).await.is_some() {
+        scene.say(&format!("node {node} is revoked"));
+        let bound_ms = LEAVES_REVOKED_WITHIN_MS + PER_ROUTE_MS * wanted.routes.len() as u64;
+        if !until(u32::try_from(bound_ms / 50).ok()?, 50, is_trusted).await && scene.is_alone() {
+            sim.trace.violation("S8", format!("{} still enters the revoked node {node}", route.id));
+        }
+        scene.cut_in_use(route).await;
+    }
+    sim.bring_back(node, true).await.then_some(())
 }
 
 /// Two people have the same token, and the leader crashes between their attempts. At most one gets in.
