@@ -129,16 +129,18 @@ const TABLE: &[Allowed] = &[
     // It knows only the core, so that the tests of every crate can use it.
     allowed("arbiter-reference", &["arbiter-core"]),
     allowed("arbiter-simulated-ec2", &["arbiter-core", "arbiter-control", "arbiter-guarantees"]),
-    // `proto`, because the demo sends requests to the nodes like any client. `tunnels`, because its strongSwans run on the same files as
-    // those of users.
+    // `proto`, `tls` and `access`, because it sends requests to the nodes like any client. `setup`, because its strongSwans run on the same
+    // files as those of users.
     allowed(
         "arbiter-lab",
         &[
+            "arbiter-access",
             "arbiter-core",
             "arbiter-config",
             "arbiter-probe",
             "arbiter-proto",
             "arbiter-setup",
+            "arbiter-tls",
             "arbiter-guarantees",
         ],
     ),
