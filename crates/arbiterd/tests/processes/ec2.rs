@@ -1,5 +1,7 @@
 //! Problems in EC2: what a node logs at the start, and the alarms later.
 
+mod ownership;
+
 use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, has_alarm};
 use arbiter_core::bad_days::bad_day;
 use arbiter_lab::endpoint::{Endpoint, EndpointSettings};
