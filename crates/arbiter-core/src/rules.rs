@@ -356,6 +356,12 @@ rules! {
         "One entry ends the key and the disk of a node that is revoked or gets a new host, and the unused tokens that root has made there."
     "access.log-overrules-files":
         "No file replaces the access list of the log. A node that has caught up uses the log's list, whatever its file has."
+    "access.revoked-gateway":
+        "The paths of a revoked gateway are dead, and the cluster does not restart it, until a new host is admitted."
+    "access.confirmed-after-recovery":
+        "After a recovery, unused tokens end. People and the other nodes count only when root has confirmed them."
+    "access.anonymous-status-port":
+        "The status port shows no operator's name or reason."
 
     // Recovery after the loss of the majority.
     "recovery.doubts-stay":
