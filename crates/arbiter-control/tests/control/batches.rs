@@ -2,7 +2,7 @@
 
 use crate::world::{ONE, WITNESS, World, reference, route};
 use arbiter_core::bad_days::bad_day;
-use arbiter_core::command::{Action, Command, Intent, Outcome};
+use arbiter_core::command::{Action, Command, Intent, Outcome, Record};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::Code;
 use arbiter_core::policy::{Policy, Role};
@@ -156,7 +156,7 @@ async fn many_changes_by_hand_are_noted_in_few_entries_and_delay_no_failover() {
     }
     let noted = |w: &World| {
         let notes = |(_, command)| match command {
-            Command::Records { records, .. } => Some(records.len()),
+            Command::Records { records, .. } if matches!(records[0], Record::Note(_)) => Some(records.len()),
             Command::Note { .. } => Some(1),
             _ => None,
         };

@@ -399,10 +399,11 @@ codes! {
         "grant them before `arbiterctl mode act`: `arbiterd iam-policy --cluster NAME` prints the whole policy";
     /// Only in observe mode, where it is normal.
     ScriptRuns = "script-runs", Info, "the old failover script still runs",
-        "stop it before `arbiterctl mode act`, and make sure that no boot starts it again";
-    /// A node that has joined by a token looks for `vpn_monitor.sh` and `nat_monitor.sh` on its host.
+        "stop it before `arbiterctl mode act`, and turn it off where it is started";
+    /// A node that has joined by a token looks for scripts that move its routes: among its host's processes, and in `rc.local`, cron and
+    /// systemd.
     ScriptCompetes = "script-competes", Warning, "the old failover script runs beside the cluster",
-        "stop it, and make sure that no boot starts it again. The two undo each other's moves, and it can stop a healthy gateway";
+        "stop it, and turn it off where it is started. The two undo each other's moves, and it can stop a healthy gateway";
     /// The node looks at each tunnel that `arbiterctl tunnels render` has made on its host. The kernel must have an `unreachable` route to
     /// each network behind it, which the oldest files lack.
     TunnelLeaks = "tunnel-leaks", Warning, "packets for the site leave unencrypted while a tunnel is down",
