@@ -33,8 +33,8 @@ Resources:
           - Sid: TrustNodes
             Effect: Allow
             Principal: {AWS: !Ref NodeRoles}
-            Action: [sts:AssumeRole]
-            Condition: !If [HasExternalId, {StringEquals: {sts:ExternalId: !Ref ExternalId}}, !Ref AWS::NoValue]
+            Action: ["sts:AssumeRole"]
+            Condition: !If [HasExternalId, {StringEquals: {"sts:ExternalId": !Ref ExternalId}}, !Ref "AWS::NoValue"]
       Policies:
         - PolicyName: route-arbiter
           # The same as `arbiterd iam-policy --cluster`.
@@ -43,20 +43,26 @@ Resources:
             Statement:
               - Sid: Look
                 Effect: Allow
-                Action: [ec2:DescribeRouteTables, ec2:DescribeInstances, ec2:DescribeInstanceStatus, ec2:DescribeNetworkInterfaces,
-                  ec2:DescribeVolumes, ec2:DescribeSpotInstanceRequests, !If [HasElasticIp, ec2:DescribeAddresses, !Ref AWS::NoValue]]
+                Action:
+                  - ec2:DescribeRouteTables
+                  - ec2:DescribeInstances
+                  - ec2:DescribeInstanceStatus
+                  - ec2:DescribeNetworkInterfaces
+                  - ec2:DescribeVolumes
+                  - ec2:DescribeSpotInstanceRequests
+                  - !If [HasElasticIp, "ec2:DescribeAddresses", !Ref "AWS::NoValue"]
                 Resource: "*"
               - Sid: MoveRoutesAndRestartGateways
                 Effect: Allow
                 Action:
                   - ec2:DescribeInstanceAttribute
                   - ec2:ReplaceRoute
-                  - !If [HasElasticIp, ec2:AssociateAddress, !Ref AWS::NoValue]
-                  - !If [HasPrivateAddress, ec2:AssignPrivateIpAddresses, !Ref AWS::NoValue]
+                  - !If [HasElasticIp, "ec2:AssociateAddress", !Ref "AWS::NoValue"]
+                  - !If [HasPrivateAddress, "ec2:AssignPrivateIpAddresses", !Ref "AWS::NoValue"]
                   - ec2:StopInstances
                   - ec2:StartInstances
                 Resource: "*"
-                Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref Cluster}}
+                Condition: {StringEquals: {"aws:ResourceTag/route-arbiter": !Ref Cluster}}
 
 Outputs:
   OwnerRole:

@@ -10,8 +10,8 @@ import yaml
 TAGS = {"Ref": "!Ref", "Condition": "!Condition"}
 TAGS |= {f"Fn::{name}": f"!{name}" for name in ("And", "Equals", "GetAtt", "If", "Join", "Not", "Or", "Select", "Split", "Sub")}
 
-# No parser of YAML takes a character of such a text for syntax.
-PLAIN = re.compile(r"[A-Za-z][A-Za-z0-9 ./-]*((::|:)[A-Za-z0-9]+)*(?<=[A-Za-z0-9]{2})")
+# No parser of YAML takes a character of such a text for syntax. Between brackets, older ones refuse each colon.
+PLAIN = re.compile(r"[A-Za-z][A-Za-z0-9 ./-]*(?<=[A-Za-z0-9]{2})")
 
 
 def scalar(text: str) -> str:

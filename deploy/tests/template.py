@@ -58,6 +58,19 @@ Loader.add_constructor("!File", text_of_file)
 Loader.add_constructor("!ChompedFile", text_of_file)
 
 
+def unquoted_colons(text: str) -> list[str]:
+    """The scalars between brackets that have a colon and no quotes. CloudFormation has refused these as not well-formed."""
+    found, depth = [], 0
+    for token in yaml.scan(text, yaml.CSafeLoader):
+        if isinstance(token, yaml.FlowMappingStartToken | yaml.FlowSequenceStartToken):
+            depth += 1
+        elif isinstance(token, yaml.FlowMappingEndToken | yaml.FlowSequenceEndToken):
+            depth -= 1
+        elif depth and isinstance(token, yaml.ScalarToken) and token.plain and ":" in token.value:
+            found.append(token.value)
+    return found
+
+
 def load(file: Path = FILE) -> dict[str, Any]:
     body: dict[str, Any] = yaml.load(file.read_text(), Loader)
     return body

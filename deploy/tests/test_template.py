@@ -79,6 +79,10 @@ class Template(unittest.TestCase):
     def test_it_can_be_deployed_without_a_bucket(self):
         self.assertLessEqual(arbiter_stack.template.FILE.stat().st_size, template.BYTES_MAX)
 
+    def test_no_template_has_an_unquoted_colon_between_brackets(self):
+        for file in (template.FILE, template.OWNER):
+            self.assertEqual(template.unquoted_colons(file.read_text()), [], file.name)
+
     def test_at_most_twelve_parameters_are_required(self):
         required = {name for name, parameter in self.body["Parameters"].items() if "Default" not in parameter}
         self.assertLessEqual(len(required), 12)
