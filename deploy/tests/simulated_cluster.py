@@ -11,14 +11,15 @@ from pathlib import Path
 from unittest import mock
 
 import simulated_ec2
-from arbiter_stack import cli, encryption, note, programs, stack
+import simulated_ssm
+from arbiter_stack import cli, note, programs, stack
 from botocore.exceptions import ClientError
 from simulated_ec2 import BAD_IMAGE
 from stack_resources import client
 
 programs.POLL_S = 0.02
 note.SILENCE_S = 0
-encryption.REUSE_AFTER_S = 0
+programs.pause = simulated_ssm.let_pass
 
 BAD_SUM = "b" * 64
 

@@ -11,6 +11,7 @@ import uuid
 
 import boto3
 import simulated_ec2
+import simulated_ssm
 from moto.cloudformation.parsing import resource_class_from_type
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.kms.models import KmsBackend
@@ -185,6 +186,8 @@ class Resources:
                 ec2.delete_route(**{key: it.properties[key] for key in ("RouteTableId", "DestinationCidrBlock")})
             case "Parameter":
                 self.ssm.delete_parameter(Name=it.id)
+                # The real CloudFormation needs that long until its next operation reaches a resource.
+                del simulated_ssm.free_at[it.id]
             case "Key":
                 self.kms.schedule_key_deletion(KeyId=it.id, PendingWindowInDays=30)
 

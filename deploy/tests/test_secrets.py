@@ -7,9 +7,10 @@ import unittest
 from unittest import mock
 
 import moto_stack
+import simulated_ssm
 import template
 import used_account
-from arbiter_stack import encryption
+from arbiter_stack import encryption, programs
 from arbiter_stack.programs import Stop
 from simulated_cluster import Cluster, Killed
 from test_template import GOOD
@@ -105,7 +106,13 @@ class Secrets(unittest.TestCase):
     def test_a_secret_that_changes_meanwhile_overwrites_nothing(self):
         self.create()
         self.store("tunnel-1.psk", value="of the router")
-        with mock.patch.object(encryption, "time", mock.Mock(sleep=lambda _: self.store("tunnel-1.psk", value="of a new instance"))):
+
+        def boot_while_the_secret_is_missing(seconds: float):
+            simulated_ssm.let_pass(seconds)
+            if "tunnel-1.psk" not in self.values():
+                self.store("tunnel-1.psk", value="of a new instance")
+
+        with mock.patch.object(programs, "pause", boot_while_the_secret_is_missing):
             self.assertRaisesRegex(Stop, "tunnel-1.psk has changed", self.laptop.command, f"encrypt {self.name}")
         self.assertRaisesRegex(Stop, "tunnel-1.psk has changed", self.laptop.command, f"encrypt {self.name}")
         self.assertEqual(self.values(), {"tunnel-1.psk": "of a new instance", "tunnel-1.psk.copy": "of the router"})

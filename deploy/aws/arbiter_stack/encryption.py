@@ -6,16 +6,11 @@ value. The next run goes on from that copy, and secrets.bash reads it.
 
 from __future__ import annotations
 
-import time
-
 from .note import Note
-from .programs import Stop, aws, aws_with_secret, parameter, say, wait
+from .programs import Stop, await_free_names, aws, aws_with_secret, parameter, say, wait
 
 SECRETS = (".identity", ".key", ".psk")
 COPY = ".copy"
-
-# SSM asks for this pause before the name of a deleted parameter is used again.
-REUSE_AFTER_S = 30
 
 # A new parameter may not be visible at once.
 VISIBLE_WITHIN_S = 30
@@ -45,13 +40,14 @@ def move_secrets(cluster: str, key: str) -> None:
         raise Stop("`arbiter-stack renew` has not finished, and its new instance needs them")
 
     values = {name.removesuffix(COPY): value_of(name) for name in copies + exposed}
-    say("\n  ".join([f"storing these SSM parameters anew under {key}, which takes a minute:", *values]))
+    say("\n  ".join([f"storing these SSM parameters anew under {key}, which takes two minutes:", *values]))
+    await_free_names()
     for name in exposed:
         store(name + COPY, values[name], key)
     for name in exposed:
         aws("ssm delete-parameter", Name=name)
 
-    time.sleep(REUSE_AFTER_S)
+    await_free_names()
     for name, value in values.items():
         store(name, value, key)
         aws("ssm delete-parameter", Name=name + COPY)

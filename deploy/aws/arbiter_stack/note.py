@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import programs
-from .programs import Stop, aws, parameter, say
+from .programs import Stop, await_free_names, aws, parameter, say
 
 # A run writes its note so often. After the silence of three writes it counts as dead.
 ALIVE_EVERY_S = 10.0
@@ -25,6 +25,8 @@ class Note:
 
     def __init__(self, cluster: str):
         self.name = f"/route-arbiter/{cluster}/renewing"
+        # Whether this run has written the note, or taken it over. It then stays until the run ends.
+        self.is_ours = False
 
     def read(self) -> Any:
         return parameter(self.name)
@@ -40,33 +42,42 @@ class Note:
             time.sleep(programs.POLL_S)
             if self.read() != found:
                 raise Stop(f"another run works on {turn['node']}. Wait for its end")
+        self.is_ours = True
         return turn
 
-    def create(self, turn: Turn) -> None:
+    def take(self, turn: Turn) -> None:
+        if self.is_ours:
+            return
+
+        await_free_names()
         if self.read():
             raise Stop("another run has begun meanwhile. Wait for its end")
         # Without `Overwrite`, only one of two runs succeeds.
         aws("ssm put-parameter", Name=self.name, Value=json.dumps(turn), Type="String")
+        self.is_ours = True
 
     def delete(self) -> None:
-        aws("ssm delete-parameter", Name=self.name)
+        if self.is_ours:
+            aws("ssm delete-parameter", Name=self.name)
+        self.is_ours = False
 
-    @contextlib.contextmanager
-    def kept_alive(self, turn: Turn) -> Iterator[None]:
-        ended = threading.Event()
+    def write(self, turn: Turn) -> None:
+        aws("ssm put-parameter", Name=self.name, Value=json.dumps(turn), Type="String", Overwrite=True)
 
-        def write() -> None:
+    def repeat(self, turn: Turn, ended: threading.Event) -> None:
+        while not ended.wait(ALIVE_EVERY_S):
             try:
-                aws("ssm put-parameter", Name=self.name, Value=json.dumps(turn), Type="String", Overwrite=True)
+                self.write(turn)
             except Stop as error:
                 say(f"another run could take this one for dead: {error}")
 
-        def repeat() -> None:
-            while not ended.wait(ALIVE_EVERY_S):
-                write()
+    @contextlib.contextmanager
+    def kept_alive(self, turn: Turn) -> Iterator[None]:
+        self.take(turn)
+        self.write(turn)
 
-        write()
-        writer = threading.Thread(target=repeat, daemon=True)
+        ended = threading.Event()
+        writer = threading.Thread(target=self.repeat, args=(turn, ended), daemon=True)
         writer.start()
         try:
             yield

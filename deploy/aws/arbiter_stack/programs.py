@@ -12,6 +12,9 @@ from typing import Any
 POLL_S = 3.0
 AWS_PATIENCE_S = 1200
 
+# SSM asks for this pause before the name of a deleted parameter is used again.
+REUSE_AFTER_S = 30
+
 
 class Stop(Exception):
     """Why the work can't go on."""
@@ -65,6 +68,15 @@ def wait(limit_s: float, otherwise: str, reached: Callable[[], bool]) -> None:
         if time.monotonic() >= end:
             raise Stop(f"{otherwise} after {limit_s} s{why}")
         time.sleep(POLL_S)
+
+
+def pause(seconds: float) -> None:
+    time.sleep(seconds)
+
+
+def await_free_names() -> None:
+    """Precedes the creation of SSM parameters whose names have been in use. SSM does not show when another run has deleted one."""
+    pause(REUSE_AFTER_S)
 
 
 def describe(what: str, field: str, filters: dict[str, str]) -> list[Any]:

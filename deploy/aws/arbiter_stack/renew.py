@@ -69,8 +69,8 @@ class Renewal:
         carries = {it["node"]: it["carries"] for it in cluster["gateways"]}
         for name in sorted(due, key=lambda it: (bool(instances[it]), takes_part(it, cluster), carries.get(it, -1), it)):
             turn = {"node": name, "instance": instances[name], "way_back": self.nodes[name].rollback, "owner": owner}
-            self.note.create(turn)
             self.one(turn, replace=True)
+        self.note.delete()
         say("done" if named else "all instances are up to date")
 
     def one(self, turn: Turn, replace: bool) -> None:
@@ -81,7 +81,6 @@ class Renewal:
                 self.bring_back(turn, replace)
         except Untouched as error:
             self.give_up(turn, str(error))
-        self.note.delete()
         say(f"{turn['node']}: is back")
 
     def bring_back(self, turn: Turn, replace: bool) -> None:
