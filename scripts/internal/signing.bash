@@ -18,8 +18,10 @@ use_key() {
         exit 1
     fi
 
-    # An RSA signature has no random part, so with a fixed time it is reproducible. It must not be older than its key.
-    signing_time=$(awk -F : -v time="$SOURCE_DATE_EPOCH" '/^(sec|ssb):/ && $6 > time { time = $6 } END { print time }' <<<"$keys")
+    # An RSA signature has no random part, so with a fixed time it is reproducible. It must not be older than any part of the published
+    # key. That has only the newest self-signatures, and for sqv the key was not valid before them.
+    signing_time=$(public_key | gpg --batch --with-colons --with-sig-list --show-keys |
+        awk -F : -v time="$SOURCE_DATE_EPOCH" '/^(pub|sub|sig):/ && $6 > time { time = $6 } END { print time }')
 }
 
 # sign ARGUMENT...: gpg with the selected key.
