@@ -16,7 +16,7 @@ jobs:
     environment: release
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       # In a container, the checkout belongs to another user.
@@ -28,7 +28,7 @@ jobs:
       - run: scripts/release --version "${GITHUB_REF_NAME#v}" --key "$FINGERPRINT" --out target/publish
         env:
           FINGERPRINT: ${{ vars.SIGNING_KEY_FINGERPRINT }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: route-arbiter-${{ github.ref_name }}
           path: target/publish
