@@ -143,9 +143,15 @@ start_link_and_bfd() {
         echo "== starting BFD"
         systemctl enable --now arbiterd-bfd
     fi
-    if grep -qxF '[forwarded_probes]' "$etc/cluster.toml"; then
-        echo "== adding the interface for forwarded probes"
-        systemctl enable --now arbiterd-inject
+}
+
+start_injection() {
+    grep -qxF '[forwarded_probes]' "$etc/cluster.toml" || return 0
+    echo "== adding the interface for forwarded probes"
+    if ! systemctl enable --now arbiterd-inject 2>"$work/error"; then
+        # systemctl only says that the script has failed.
+        echo "error: $(journalctl --no-pager --output cat --lines 1 _SYSTEMD_UNIT=arbiterd-inject.service | grep . || cat "$work/error")"
+        exit 1
     fi
 }
 
@@ -205,6 +211,7 @@ try_as_gateway() {
     ip route replace blackhole "$(setting tunnel peer)"
     arbiterctl tunnels secret "$etc/$(setting tunnel secret)"
     start_tunnels "$(setting tunnel path)"
+    start_injection
     start_bgp
     echo "== asking strongSwan"
     swanctl --stats
@@ -244,6 +251,7 @@ if [[ -n $tunnels ]]; then
     # shellcheck disable=SC2086 # one word for each tunnel
     start_tunnels $tunnels
     start_link_and_bfd
+    start_injection
     start_bgp
     echo "== watching the connections that EC2 tracks"
     "$(dirname "$0")/arbiter-stack" watch-connections --install

@@ -8,6 +8,7 @@
 #   suite-gone     each `apt-get update` fails for one suite
 #   doctor         the answer of `arbiterctl doctor`; beside it `status`, if there is a cluster
 #   check-says     what `arbiterd check` prints, if it refuses the configuration
+#   inject-says    what inject.sh prints, if it fails; beside it `arbiterd-inject.service`
 #   stack          the name of the stack
 #   address        the address of the host
 #   real/          the real programs, if they are to check and to render. Then no install.sh runs, and installed/ gets what it would find
@@ -81,4 +82,9 @@ case "$program $*" in
     "arbiterctl tunnels secret"*) echo "a new key" >"$3" ;;
     "arbiterctl doctor"*) cat doctor ;;
     "arbiterctl status"*) cat status ;;
+    "systemctl enable --now arbiterd-inject")
+        # Only with this type does systemd wait for the end of the script.
+        [[ ! -e inject-says ]] || ! grep -qx Type=oneshot arbiterd-inject.service || refuse "Job for arbiterd-inject.service failed" 1
+        ;;
+    journalctl*arbiterd-inject*) cat inject-says ;;
 esac

@@ -22,7 +22,7 @@ from test_template import GOOD, OWNED, OWNER_ROLE
 
 HERE = Path(__file__).resolve().parent
 
-SIMULATED = "apt-get aws arbiterctl arbiterd curl dpkg dpkg-deb hostname runuser sh sleep systemctl".split()
+SIMULATED = "apt-get aws arbiterctl arbiterd curl dpkg dpkg-deb hostname ip journalctl runuser sh sleep swanctl systemctl".split()
 
 # $1 is an empty folder, $2 the folder with what is simulated, $3 the PATH of the scripts, and $4 the folder with the real programs, or
 # empty. The files of this machine are the lower layer of the new root.
@@ -78,6 +78,7 @@ class FirstBoot(unittest.TestCase):
         for name in SIMULATED:
             shutil.copy(HERE / "simulated.sh", self.world / "programs" / name)
         shutil.copytree(template.AWS, self.world / "share")
+        shutil.copy(template.AWS.parent / "arbiterd-inject.service", self.world)
         names = "ca.crt node-1.crt node-1.key node-3.crt node-3.key viewer-boot.crt viewer-boot.key tunnel-1.psk".split()
         self.write({f"parameters/{name}": f"the text of {name}\n" for name in names})
         self.write({"parameters/cluster.toml": CONFIGURATION, "package": "a package", "architecture": "amd64\n", "patience": "0"})
@@ -260,6 +261,19 @@ class FirstBoot(unittest.TestCase):
             self.write({"status": json.dumps(answer)})
             self.assertEqual(self.boot()["Status"], "SUCCESS")
             self.assertEqual(tomllib.loads(self.read("cluster.toml"))["cluster"]["mode"], mode)
+
+    def test_a_gateway_that_can_not_inject_its_probes_fails_its_boot_and_its_trial(self):
+        tunnel = 'tunnel = [{path = "tunnel-1", peer = "52.50.130.77", secret = "tunnel-1.psk"}]'
+        self.write({"parameters/cluster.toml": f"{CONFIGURATION}{tunnel}\n#if-known [forwarded_probes]\n"})
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+
+        self.write({"inject-says": "inject.sh: 14: tc: not found\n"})
+        self.assertIn("forwarded probes: error: inject.sh: 14: tc: not found", self.boot()["Reason"])
+
+        self.settings["TRIAL"] = "trial-1"
+        shutil.copy(HERE / "simulated.sh", self.world / "programs" / "systemd-run")
+        self.boot()
+        self.assertIn("tc: not found", json.loads(self.read("events"))[-1]["message"])
 
     def test_a_package_in_a_bucket_is_installed_too(self):
         self.settings["PACKAGE"] = "s3://releases/a.deb"
