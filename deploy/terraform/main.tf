@@ -75,7 +75,8 @@ resource "aws_network_interface" "of" {
   subnet_id         = each.value.subnet
   source_dest_check = !contains(keys(local.gateways), each.key)
   security_groups = concat(
-    [aws_security_group.nodes.id], [for name, group in aws_security_group.gateway : group.id if name == each.key]
+    [aws_security_group.nodes.id],
+    each.key == "witness" ? [] : [aws_security_group.gateway[each.key].id, aws_security_group.link.id],
   )
   private_ips_count = contains(local.sharing, each.key) ? 1 : null
   tags              = merge({ Name = "${var.name} ${each.key}" }, contains(local.sharing, each.key) ? { route-arbiter = var.name } : {})
@@ -207,7 +208,7 @@ resource "aws_ssm_parameter" "configuration" {
     Neighbor          = try(local.neighbors[0], "")
     Bgp               = var.asn == "" ? "" : "\n[bgp]\nasn = ${var.asn}\npeer_asn = ${var.peer_asn}\n"
     Forwarded         = local.one_tunnel ? "" : "\n#if-known [forwarded_probes]${local.probed_hosts}\n"
-    Detour            = var.detours && !local.one_tunnel ? "\n[detour]" : ""
+    Detour            = local.has_link ? "\n[detour]" : ""
     Zone1             = data.aws_subnet.of["gateway-1"].availability_zone
     Zone2             = data.aws_subnet.of["gateway-2"].availability_zone
     Zone3             = data.aws_subnet.of["witness"].availability_zone

@@ -115,17 +115,49 @@ resource "aws_security_group" "nodes" {
   }
 }
 
+locals {
+  has_link = var.detours && !local.one_tunnel
+
+  # The link for detours, VXLAN on UDP 4789, has no authentication. No rule can deny a port, so this lists all else that is forwarded.
+  # The numbers are IP in IP, GRE, ESP, AH and SCTP.
+  all_but_link = concat(
+    [
+      { protocol = "tcp", from = 0, to = 65535 },
+      { protocol = "udp", from = 0, to = 4788 },
+      { protocol = "udp", from = 4790, to = 65535 },
+      { protocol = "icmp", from = -1, to = -1 },
+    ],
+    [for number in ["4", "47", "50", "51", "132"] : { protocol = number, from = 0, to = 0 }],
+  )
+}
+
+resource "aws_security_group" "link" {
+  name_prefix = "${var.name}-link-"
+  description = "The link between the gateways"
+  vpc_id      = var.vpc
+  ingress {
+    description = "VXLAN"
+    protocol    = "udp"
+    from_port   = 4789
+    to_port     = 4789
+    self        = true
+  }
+}
+
 resource "aws_security_group" "gateway" {
   for_each    = local.gateways
   name_prefix = "${var.name}-${each.key}-"
   description = "The tunnel, and the traffic that the gateway forwards"
   vpc_id      = var.vpc
-  ingress {
-    description = "from the VPC to the data centre"
-    protocol    = "-1"
-    from_port   = 0
-    to_port     = 0
-    cidr_blocks = concat([var.vpc_network], local.spokes)
+  dynamic "ingress" {
+    for_each = local.has_link ? local.all_but_link : [{ protocol = "-1", from = 0, to = 0 }]
+    content {
+      description = "from the VPC to the data centre"
+      protocol    = ingress.value.protocol
+      from_port   = ingress.value.from
+      to_port     = ingress.value.to
+      cidr_blocks = concat([var.vpc_network], local.spokes)
+    }
   }
   dynamic "ingress" {
     for_each = { IKE = 500, "IKE and ESP in UDP" = 4500 }

@@ -48,6 +48,16 @@ def schedule_key_deletion(original, kms, key: str, days: int):
     return original(kms, kms.any_id_to_key_id(key), days)
 
 
+def permission(rule: dict) -> dict:
+    """A rule of a security group, as EC2 takes it. moto wants ports for protocols that have none."""
+    ports = {"FromPort": -1, "ToPort": -1} | {key: rule[key] for key in ("IpProtocol", "FromPort", "ToPort") if key in rule}
+    if "CidrIp" in rule:
+        return ports | {"IpRanges": [{"CidrIp": rule["CidrIp"]}]}
+    if "SourceSecurityGroupId" in rule:
+        return ports | {"UserIdGroupPairs": [{"GroupId": rule["SourceSecurityGroupId"]}]}
+    return ports | {"PrefixListIds": [{"PrefixListId": rule["SourcePrefixListId"]}]}
+
+
 class Resources:
     def __init__(self, url: str):
         self.ec2, self.ssm, self.of_moto = client("ec2", url), client("ssm", url), {}
@@ -84,7 +94,7 @@ class Resources:
             case "EIP":
                 return ec2.allocate_address(**it)["PublicIp"]
             case "EIPAssociation":
-                return ec2.associate_address(**it)["AssociationId"]
+                return ec2.associate_address(**it, AllowReassociation=True)["AssociationId"]
             case "SubnetRouteTableAssociation":
                 return ec2.associate_route_table(**it)["AssociationId"]
             case "Route":
@@ -101,17 +111,38 @@ class Resources:
                 if self.signals is not None:
                     wait(int(it["Timeout"]), lambda: self.successes() >= it["Count"])
                 return name
+            case "PrefixList":
+                return ec2.create_managed_prefix_list(**it)["PrefixList"]["PrefixListId"]
+            case "SecurityGroup":
+                unique = f"{name}-{uuid.uuid4().hex[:8]}"
+                group = ec2.create_security_group(GroupName=unique, Description=it["GroupDescription"], VpcId=it["VpcId"])["GroupId"]
+                self.change_rules(group, [], it["SecurityGroupIngress"])
+                return group
+            case "SecurityGroupIngress":
+                self.change_rules(it["GroupId"], [], [it])
+                return name
             case "Key":
                 it["KeyPolicy"] = json.dumps(it["KeyPolicy"])
-        # moto wants ports for protocols that have none.
-        for rule in it.get("SecurityGroupIngress", []):
-            rule.setdefault("FromPort", -1)
-            rule.setdefault("ToPort", -1)
         name = it.get("LogGroupName", f"{name}-{uuid.uuid4().hex[:8]}")
         made = resource_class_from_type(kind).create_from_cloudformation_json(name, {"Properties": it}, DEFAULT_ACCOUNT_ID, REGION)
         name = getattr(made, "physical_resource_id", name)
         self.of_moto[name] = made
         return name
+
+    def change_rules(self, group: str, before: list[dict], wanted: list[dict]):
+        if removed := [permission(rule) for rule in before if rule not in wanted]:
+            self.ec2.revoke_security_group_ingress(GroupId=group, IpPermissions=removed)
+        if added := [permission(rule) for rule in wanted if rule not in before]:
+            self.ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=added)
+
+    def change_entries(self, prefix_list: str, before: list[dict], wanted: list[dict]):
+        [described] = self.ec2.describe_managed_prefix_lists(PrefixListIds=[prefix_list])["PrefixLists"]
+        self.ec2.modify_managed_prefix_list(
+            PrefixListId=prefix_list,
+            CurrentVersion=described["Version"],
+            AddEntries=[entry for entry in wanted if entry not in before],
+            RemoveEntries=[entry for entry in before if entry not in wanted],
+        )
 
     def parameter(self, name: str) -> str:
         return self.ssm.get_parameter(Name=name)["Parameter"]["Value"]
@@ -148,10 +179,16 @@ class Resources:
         raise Refusal(f"the attribute {name} is not simulated")
 
     def update(self, before: Resource, it: Resource):
-        only_tags = before.properties | {"Tags": []} == it.properties | {"Tags": []}
+        changed = {key for key in before.properties | it.properties if before.properties.get(key) != it.properties.get(key)}
         match it.kind.rpartition(":")[2]:
-            case "Instance" if only_tags:
+            case "Instance" if changed == {"Tags"}:
                 self.retag(before, it)
+            case "Instance" if changed == {"InstanceType"}:
+                self.resize(it)
+            case "SecurityGroup" if changed == {"SecurityGroupIngress"}:
+                self.change_rules(it.id, before.properties["SecurityGroupIngress"], it.properties["SecurityGroupIngress"])
+            case "PrefixList" if changed == {"Entries"}:
+                self.change_entries(it.id, before.properties["Entries"], it.properties["Entries"])
             case "LaunchTemplate":
                 self.ec2.create_launch_template_version(LaunchTemplateId=it.id, **it.properties)
             case "Parameter":
@@ -160,6 +197,11 @@ class Resources:
                 pass  # moto checks no permissions
             case _:
                 raise Refusal(f"an update of {it.kind} is not simulated")
+
+    def resize(self, it: Resource):
+        self.ec2.stop_instances(InstanceIds=[it.id])
+        self.ec2.modify_instance_attribute(InstanceId=it.id, InstanceType={"Value": it.properties["InstanceType"]})
+        self.ec2.start_instances(InstanceIds=[it.id])
 
     def retag(self, before: Resource, it: Resource):
         """CloudFormation changes the tags of an instance without an interruption."""
@@ -180,6 +222,12 @@ class Resources:
             case "NetworkInterface":
                 simulated_ec2.require_free(known.enis[it.id])
                 ec2.delete_network_interface(NetworkInterfaceId=it.id)
+            case "SecurityGroupIngress":
+                ec2.revoke_security_group_ingress(GroupId=it.properties["GroupId"], IpPermissions=[permission(it.properties)])
+            case "SubnetRouteTableAssociation":
+                ec2.disassociate_route_table(AssociationId=it.id)
+            case "Subnet":
+                ec2.delete_subnet(SubnetId=it.id)
             case "EIP":
                 ec2.release_address(AllocationId=self.allocation(it))
             case "Route":

@@ -8,6 +8,7 @@ import unittest
 
 import moto_stack
 import template
+from security_groups import admitted, rules_of
 from stack_resources import SIGNAL_URL
 from test_template import GOOD, OWNED, PARAMETER_BYTES_MAX, USER_DATA_BYTES_MAX
 
@@ -77,8 +78,8 @@ class Stack(unittest.TestCase):
         [table] = self.ec2.describe_route_tables(RouteTableIds=self.tables[:1])["RouteTables"]
         self.assertIn(ids["ProbeSubnet"], [it.get("SubnetId") for it in table["Associations"]])
         self.assertEqual([it["networks"] for it in cluster["tunnel"]], [[GOOD["VpcNetwork"], *spokes.values()]] * 2)
-        for group in ("Gateway1Group", "Gateway2Group"):
-            self.assertLessEqual({("-1", None, it) for it in spokes.values()}, self.rules(ids[group]))
+        for gateway in ("Gateway1", "Gateway2"):
+            self.assertEqual(admitted(self.ec2, ids[f"{gateway}Interface"], "tcp", 443), {GOOD["VpcNetwork"], *spokes.values()})
 
     def test_the_routers_learn_the_subnets_of_each_table_and_the_one_active_tunnel(self):
         unchanged = self.configuration(self.made)
@@ -144,8 +145,34 @@ class Stack(unittest.TestCase):
 
     def test_gateways_accept_tunnels_only_from_their_own_router(self):
         router = f"{GOOD['Router1']}/32"
-        expected = {("-1", None, "172.16.0.0/16"), ("udp", 500, router), ("udp", 4500, router), ("50", -1, router)}
-        self.assertEqual(self.rules(self.resources["Gateway1Group"]), expected)
+        for packets in [("udp", 500), ("udp", 4500), ("50",)]:
+            self.assertEqual(admitted(self.ec2, self.resources["Gateway1Interface"], *packets), {GOOD["VpcNetwork"], router})
+
+    def assert_link_is_private(self, ids: dict, senders: set[str]):
+        for own, other in [("Gateway1", "Gateway2"), ("Gateway2", "Gateway1")]:
+            interface = ids[f"{own}Interface"]
+            self.assertEqual(admitted(self.ec2, interface, "udp", 4789), {ids[f"{other}Group"]})
+            for packets in [("tcp", 4789), ("udp", 53), ("udp", 4788), ("udp", 4790), ("udp", 65535), ("icmp",), ("47",), ("132",)]:
+                self.assertLessEqual(senders, admitted(self.ec2, interface, *packets), packets)
+
+    def test_only_the_other_gateway_reaches_the_link_and_all_else_is_forwarded(self):
+        self.assert_link_is_private(self.resources, {GOOD["VpcNetwork"]})
+
+    def test_an_update_closes_the_link_of_a_released_stack_and_lets_spokes_in(self):
+        parameters = self.probing()
+        moto_stack.create(self.aws, "open", parameters, template.released("fc8a32b", self.enterContext(tempfile.TemporaryDirectory())))
+        stack = self.aws.stacks["open"]
+
+        spokes = {f"SpokeNetwork{number}": f"172.2{number}.0.0/16" for number in (1, 2, 3)}
+        for more in ({}, spokes):
+            stack.begin(template.load(), parameters | more).join()
+            self.assert_link_is_private(moto_stack.described(stack)["resources"], {GOOD["VpcNetwork"], *more.values()})
+
+    def test_without_detours_the_gateways_forward_everything_within_the_quota_of_rules(self):
+        spokes = {f"SpokeNetwork{number}": f"172.2{number}.0.0/16" for number in (1, 2, 3)}
+        ids = moto_stack.create(self.aws, "plain", self.probing() | spokes | {"Detours": "false"})["resources"]
+        self.assertIn(GOOD["VpcNetwork"], admitted(self.ec2, ids["Gateway1Interface"], "udp", 4789))
+        self.assertLessEqual(len(rules_of(self.ec2, [ids["Gateway1Group"]])), 60)
 
     def test_nodes_reach_each_other_and_learn_the_path_mtu(self):
         nodes = self.resources["NodeGroup"]
@@ -193,7 +220,7 @@ class Stack(unittest.TestCase):
         self.assertEqual([it["paths"] for it in cluster["route"]], [address["paths"]] * 2)
         self.assertNotIn("detour", cluster)
         self.assertEqual(self.targets("10.20.0.0/16"), [ids["Gateway1Interface"]] * 2)
-        self.assertEqual(self.rules(ids["Gateway2Group"]), self.rules(ids["Gateway1Group"]))
+        self.assertIn(f"{GOOD['Router1']}/32", admitted(self.ec2, ids["Gateway2Interface"], "udp", 4500))
         policy = self.iam.get_role_policy(RoleName=ids["Gateway2Role"], PolicyName="first-boot")
         self.assertIn(f"/branch/{tunnel['secret']}", str(policy))
 
@@ -222,6 +249,7 @@ class Stack(unittest.TestCase):
         self.assertEqual(stack.status, "UPDATE_COMPLETE")
         changed = {name for name in before | stack.resources if before.get(name) != stack.resources.get(name)}
         expected = {"Launch", "Configuration", "Witness", "SecretsKey", "SecretsKeyArn"}
+        expected |= {"Senders", "Gateway1Group", "Gateway2Group", "LinkToGateway1", "LinkToGateway2"}
         self.assertEqual({it for it in changed if not it.endswith(("Policy", "Role"))}, expected)
         self.assertEqual(stack.resources["Witness"].id, before["Witness"].id, "it only gets a tag")
 

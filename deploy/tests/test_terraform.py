@@ -15,6 +15,7 @@ import simulated_ec2
 import template
 import used_account
 from arbiter_stack.programs import Stop
+from security_groups import admitted, groups_of
 from simulated_cluster import Cluster
 
 MODULE = template.AWS.parent / "terraform"
@@ -177,7 +178,9 @@ class Apply(WithTofu):
         self.assertIn("id", witness, "it is not replaced")
         changed = [it for it in planned if ".aws_iam_role_policy." not in it]
         expected = ["aws_kms_key.secrets", "aws_ssm_parameter.configuration", "aws_ssm_parameter.secrets_key", "terraform_data.launch"]
-        self.assertEqual(changed, [f"module.vpn.{it}" for it in expected])
+        expected += ["aws_security_group.link"]
+        expected += [f'{kind}["gateway-{it}"]' for kind in ("aws_network_interface.of", "aws_security_group.gateway") for it in "12"]
+        self.assertCountEqual(changed, [f"module.vpn.{it}" for it in expected])
         policy = json.loads(planned['module.vpn.aws_iam_role_policy.boot["gateway-2"]']["policy"])
         contexts = [it["Condition"]["StringLike"] for it in policy["Statement"] if "kms:Decrypt" in it["Action"]]
         decrypted = [arn.partition("/shop/")[2] for it in contexts for arn in it["kms:EncryptionContext:PARAMETER_ARN"]]
