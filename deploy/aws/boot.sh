@@ -252,6 +252,7 @@ if [[ -n $tunnels ]]; then
     start_tunnels $tunnels
     start_link_and_bfd
     start_injection
+    get_password_of_bgp
     start_bgp
     echo "== watching the connections that EC2 tracks"
     "$(dirname "$0")/arbiter-stack" watch-connections --install

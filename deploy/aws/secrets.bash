@@ -4,6 +4,7 @@
 #   admin.identity    the same for whoever may     admin.public
 #                     read it: the first admin
 #   tunnel-1.psk      the pre-shared key           kms-key.public  the ARN of the KMS key for the secrets
+#   bgp.psk           the password of BGP, if the user has stored one
 #
 # If `arbiterctl pki publish` has stored the certificates of an authority, these count instead.
 
@@ -104,6 +105,16 @@ get_identity() {
 
     [[ -e $identity/access.json ]] || exchange_certificates "$1"
     sed -i -E -e "s|^ca = .*|folder = \"$identity\"|" -e '/^(certificate|key) = "node\./d' "$etc/cluster.toml"
+}
+
+# The roles of an older template may not ask for it.
+get_password_of_bgp() {
+    echo "== looking for the SSM parameter /route-arbiter/$stack/bgp.psk"
+    if parameter bgp.psk >"$work/value" 2>"$work/error"; then
+        install -m 640 -g arbiter "$work/value" "$etc/bgp.psk"
+    else
+        grep -qE '\((ParameterNotFound|AccessDeniedException)\)' "$work/error" || { cat "$work/error"; exit 1; }
+    fi
 }
 
 # get_tunnel_key NAME: the first gateway makes it, unless the user has stored one.

@@ -9,10 +9,10 @@ locals {
   # The SSM parameters of this cluster.
   secrets = "${join(":", [local.arn[0], local.arn[1], "ssm", local.region, local.arn[4]])}:parameter/route-arbiter/${var.name}"
   own_secrets = {
-    for name, node in local.nodes : name => [
-      "${local.secrets}/node-${node.id}.*",
-      name == "witness" ? "${local.secrets}/admin.*" : "${local.secrets}/tunnel-${local.one_tunnel ? 1 : node.id}.psk*",
-    ]
+    for name, node in local.nodes : name => formatlist("${local.secrets}/%s", concat(
+      ["node-${node.id}.*"],
+      name == "witness" ? ["admin.*"] : ["tunnel-${local.one_tunnel ? 1 : node.id}.psk*", "bgp.psk*"],
+    ))
   }
   # What `arbiterd iam-policy --role` adds.
   other_accounts = {

@@ -275,6 +275,12 @@ class FirstBoot(unittest.TestCase):
         self.boot()
         self.assertIn("tc: not found", json.loads(self.read("events"))[-1]["message"])
 
+    def test_a_new_gateway_gets_the_password_of_bgp(self):
+        self.write({"parameters/bgp.psk": "the text of bgp.psk\n"})
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+        self.assertIn("640 root /etc/arbiter/bgp.psk", self.read("files"))
+        self.assertNotIn("the text of", self.read("log"))
+
     def test_a_package_in_a_bucket_is_installed_too(self):
         self.settings["PACKAGE"] = "s3://releases/a.deb"
         self.assertEqual(self.boot()["Status"], "SUCCESS")

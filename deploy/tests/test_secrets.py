@@ -16,7 +16,7 @@ from simulated_cluster import Cluster, Killed
 from test_template import GOOD
 
 # Those that the nodes make, and those of an authority. With the certificates they fill more than a page of a listing.
-SECRETS = "admin.identity node-1.identity node-2.identity node-3.key viewer-boot.key tunnel-1.psk tunnel-2.psk".split()
+SECRETS = "admin.identity node-1.identity node-2.identity node-3.key viewer-boot.key tunnel-1.psk tunnel-2.psk bgp.psk".split()
 CERTIFICATES = "admin.public node-1.public node-2.public node-3.crt ca.crt".split()
 
 
@@ -162,8 +162,9 @@ class Secrets(unittest.TestCase):
 
     def test_each_node_can_decrypt_only_its_own_secrets(self):
         self.create()
-        self.assertEqual(self.decrypts("Gateway1Role"), {"node-1.identity", "tunnel-1.psk", "tunnel-1.psk.copy", "viewer-boot.key"})
-        self.assertEqual(self.decrypts("Gateway2Role"), {"node-2.identity", "tunnel-2.psk", "viewer-boot.key"})
+        of_gateways = {"bgp.psk", "viewer-boot.key"}
+        self.assertEqual(self.decrypts("Gateway1Role"), {"node-1.identity", "tunnel-1.psk", "tunnel-1.psk.copy", *of_gateways})
+        self.assertEqual(self.decrypts("Gateway2Role"), {"node-2.identity", "tunnel-2.psk", *of_gateways})
         self.assertEqual(self.decrypts("WitnessRole"), {"node-3.key", "admin.identity", "viewer-boot.key"})
 
         [statement] = self.stack.resources["SecretsKey"].properties["KeyPolicy"]["Statement"]

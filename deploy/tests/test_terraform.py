@@ -184,7 +184,7 @@ class Apply(WithTofu):
         policy = json.loads(planned['module.vpn.aws_iam_role_policy.boot["gateway-2"]']["policy"])
         contexts = [it["Condition"]["StringLike"] for it in policy["Statement"] if "kms:Decrypt" in it["Action"]]
         decrypted = [arn.partition("/shop/")[2] for it in contexts for arn in it["kms:EncryptionContext:PARAMETER_ARN"]]
-        self.assertEqual(decrypted, ["node-2.*", "tunnel-2.psk*", "viewer-boot.*"])
+        self.assertEqual(decrypted, ["node-2.*", "tunnel-2.psk*", "bgp.psk*", "viewer-boot.*"])
         tags = ec2.describe_tags(Filters=[{"Name": "value", "Values": ["shop *"]}])["Tags"]
         interfaces = {it["Value"].split()[1]: it["ResourceId"] for it in tags if it["ResourceId"].startswith("eni-")}
         cluster = Cluster(self.url, interfaces, self.tofu)
