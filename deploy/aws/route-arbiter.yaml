@@ -38,7 +38,7 @@ Parameters:
   Alarms: {Type: String, Default: '', Description: The e-mail address or the ARN of the SNS topic that gets the alarms, AllowedPattern: '^([^ @:]+@[^ @:]+|arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+)?$', ConstraintDescription: 'must be an e-mail address, the ARN of a topic, or empty'}
   Mirror: {Type: String, Default: '', Description: 'A mirror with the folders debian and debian-security, or ubuntu. Empty for that of the image', AllowedPattern: '^(https?://[A-Za-z0-9._~:/%-]+)?$', ConstraintDescription: 'must begin with http:// or https://, or be empty'}
   VolumeKey: {Type: String, Default: '', Description: The ARN of your own KMS key for the volumes. Necessary if it is the default key of the account. Empty for the key of AWS, AllowedPattern: '^(arn:[a-z-]+:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]+)?$', ConstraintDescription: 'must be the ARN of a key, and not of an alias, or empty'}
-  GatewayType: {Type: String, Default: t3.small, Description: The instance type of the gateways. It limits their bandwidth. A change restarts both at once - change the next two instead}
+  GatewayType: {Type: String, Default: t3.small, Description: The instance type of the gateways. It limits their bandwidth. Only arbiter-stack update changes it one gateway at a time}
   Gateway1Type: {Type: String, Default: '', Description: The instance type of the first gateway. Empty for GatewayType}
   Gateway2Type: {Type: String, Default: '', Description: The instance type of the second gateway. Empty for GatewayType}
   WitnessType: {Type: String, Default: t3.micro, Description: The instance type of the witness}

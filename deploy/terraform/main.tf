@@ -82,6 +82,17 @@ resource "aws_network_interface" "of" {
   tags              = merge({ Name = "${var.name} ${each.key}" }, contains(local.sharing, each.key) ? { route-arbiter = var.name } : {})
   # So Terraform destroys the nodes first. Otherwise the cluster could associate the address again while Terraform tries to release it.
   depends_on = [aws_eip.shared]
+  lifecycle {
+    # Otherwise one apply could replace several nodes. With `-replace`, the new interface gets the new subnet.
+    ignore_changes = [subnet_id]
+    postcondition {
+      condition     = self.subnet_id == each.value.subnet
+      error_message = <<-TEXT
+        Another subnet gives ${each.key} a new instance and a new address. Change one subnet at a time, run `arbiterctl may-go ${each.key}`,
+        and apply with -replace for this resource. docs/replacing.md says how the cluster learns the address.
+      TEXT
+    }
+  }
 }
 
 # Only the cluster associates it.
@@ -150,8 +161,8 @@ resource "aws_instance" "of" {
   # The first boot needs the internet.
   depends_on = [aws_eip_association.of]
   lifecycle {
-    # These are for new instances only: a change would replace all nodes at once. arbiter-stack renew replaces one after the other.
-    ignore_changes = [ami, key_name, root_block_device, user_data]
+    # These are for new instances only: a change would take several nodes down at once. arbiter-stack renew takes one after the other.
+    ignore_changes = [ami, instance_type, key_name, root_block_device, user_data]
   }
 }
 

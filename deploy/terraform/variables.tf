@@ -322,7 +322,7 @@ variable "volume_key" {
 variable "gateway_type" {
   type        = string
   default     = "t3.small"
-  description = "The instance type of the gateways. It limits their bandwidth. A change restarts both at once: change the next two instead"
+  description = "The instance type of the gateways. It limits their bandwidth. After a change of any type, run arbiter-stack renew"
 }
 
 variable "gateway_1_type" {

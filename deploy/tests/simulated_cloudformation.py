@@ -1,4 +1,4 @@
-"""The calls of CloudFormation that the manual and `arbiter-stack renew` make, in front of moto, which answers all others."""
+"""The calls of CloudFormation that the manual and `arbiter-stack` make, in front of moto, which answers all others."""
 
 import logging
 import threading
@@ -46,6 +46,17 @@ def wanted(stack: Stack, form: dict) -> tuple[dict, dict]:
     return stack.body if form.get("UsePreviousTemplate") == "true" else yaml.load(form["TemplateBody"], template.Loader), given
 
 
+def change_set(stack: Stack, body: dict, given: dict) -> dict:
+    try:
+        changes = stack.preview(body, given)
+    except Refusal as refusal:
+        return {"Status": "FAILED", "StatusReason": str(refusal)}
+
+    if not changes and stack.status.endswith("_COMPLETE"):
+        return {"Status": "FAILED", "StatusReason": "The submitted information didn't contain changes."}
+    return {"Status": "CREATE_COMPLETE", "Changes": changes}
+
+
 class CloudFormation:
     """Answers at `url`, on loopback."""
 
@@ -91,7 +102,9 @@ class CloudFormation:
                 self.change_sets[form["ChangeSetName"]] = wanted(stack, form)
                 return {"Id": form["ChangeSetName"]}
             case "DescribeChangeSet":
-                return {"Status": "CREATE_COMPLETE"}
+                return change_set(stack, *self.change_sets[form["ChangeSetName"]])
+            case "DeleteChangeSet":
+                del self.change_sets[form["ChangeSetName"]]
             case "ExecuteChangeSet":
                 # The AWS CLI asks only every 30 s whether it is complete. It waits 60 s for this answer.
                 stack.begin(*self.change_sets.pop(form["ChangeSetName"]), form.get("DisableRollback") == "true").join(50)

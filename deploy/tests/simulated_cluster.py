@@ -1,4 +1,4 @@
-"""Runs `arbiter-stack renew` in this process, with the simulated AWS, and with a cluster that only follows the instances."""
+"""Runs `arbiter-stack` in this process, with the simulated AWS, and with a cluster that only follows the instances."""
 
 import contextlib
 import io
@@ -36,6 +36,12 @@ class Cluster:
         self.going, self.terminated = None, []
         self.owner = None
         self.spares = []
+        self.mode = "act"
+        self.verdicts = ["up", "up"]
+        # The nodes whose instances CloudFormation has stopped and started.
+        self.restarted = []
+        # For each node that boots, the number of questions that it will still miss.
+        self.booting = {}
         # The script is killed after so many calls that change something.
         self.changes_left = -1
 
@@ -48,21 +54,23 @@ class Cluster:
         return self.command(f"renew {words} --patience 1")
 
     def instance(self, node: str):
-        return simulated_ec2.backend().enis[self.interfaces[node]].instance
+        interface = simulated_ec2.backend().enis.get(self.interfaces[node])
+        return interface and interface.instance
 
     def images(self) -> list:
         return [it and it.image_id for it in map(self.instance, self.interfaces)]
 
     def works(self, node: str) -> bool:
         it = self.instance(node)
-        return bool(it) and it.state == "running" and it.image_id != BAD_IMAGE
+        return bool(it) and not self.booting.get(node) and it.state == "running" and it.image_id != BAD_IMAGE
 
     def run(self, program: str, *words: str, good: tuple = ()) -> str:
         if program == "tofu":
             return self.tofu(*words)
         answer = {"aws": self.aws, "arbiterctl": self.arbiterctl}[program](*words)
         shows_life = "/renewing" in words[-1] and "Overwrite" in words[-1]
-        if not shows_life and not words[1].startswith(("describe-", "get-", "head-", "list-", "-o", "show")):
+        is_preview = words[1].endswith("-change-set")
+        if not shows_life and not is_preview and not words[1].startswith(("describe-", "get-", "head-", "list-", "-o", "show")):
             self.changes_left -= 1
             if self.changes_left == 0:
                 raise Killed
@@ -70,7 +78,8 @@ class Cluster:
 
     def aws(self, service: str, command: str, *words: str) -> dict:
         if command == "deploy":
-            return self.deploy(*words)
+            with self.watching_restarts():
+                return self.deploy(*words)
         in_file = words[-1].startswith("file://")
         request = json.loads(Path(words[-1].removeprefix("file://")).read_text() if in_file else words[-1])
         assert in_file or request.get("Type") != "SecureString", "a secret is on the command line"
@@ -89,6 +98,18 @@ class Cluster:
             return getattr(api, method)(**request)
         except ClientError as error:
             raise programs.Stop(str(error)) from error
+
+    @contextlib.contextmanager
+    def watching_restarts(self):
+        before = len(simulated_ec2.stopped)
+        yield
+
+        stopped = [self.interface_of(it) for it in simulated_ec2.stopped[before:]]
+        nodes = [node for node, interface in self.interfaces.items() if interface in stopped]
+        assert len(stopped) <= 1, f"{nodes} were stopped at once"
+        assert self.mode == "observe" or nodes in ([], [self.going]), f"{nodes} may not go"
+        self.restarted += nodes
+        self.booting |= dict.fromkeys(nodes, 2)
 
     def deploy(self, *words: str) -> dict:
         """Updates a stack as `aws cloudformation deploy` does: parameters that are not given keep their values."""
@@ -128,17 +149,21 @@ class Cluster:
         match words:
             case ("status", "-o", "json"):
                 carries = {"gateway-1": 2, "gateway-2": 0}
+                self.booting = {node: questions - 1 for node, questions in self.booting.items() if questions > 1}
                 return {
+                    "mode": self.mode,
                     "members": [{"name": it, "fresh": self.works(it), "disk": "recorded", "stores": None} for it in self.interfaces],
                     "gateways": [{"node": it, "interface": self.interfaces[it], "carries": count} for it, count in carries.items()],
                 }
+            case ("routes", "-o", "json"):
+                return {"routes": [{"paths": [{"verdict": verdict} for verdict in self.verdicts]}]}
             case ("policy", "show", "-o", "json"):
                 return {"policy_version": 4, "toml": self.policy}
             case ("policy", "apply", file, "--version", "5", "--yes"):
                 self.policy = Path(file).read_text()
-            case ("may-go", node, "--new-disk", *_, "--owner", owner, "--wait", "--timeout", _, "--yes"):
+            case ("may-go", node, *options, "--for", _, "--owner", owner, "--wait", "--timeout", _, "--yes"):
                 named = {it["name"]: it["interface"] for it in tomllib.loads(self.policy)["node"] if "interface" in it}
-                assert named == {"witness": self.interfaces["witness"]}, named
+                assert "--new-disk" not in options or named == {"witness": self.interfaces["witness"]}, named
                 if self.going not in (None, node) or not all(self.works(it) for it in self.interfaces if it != node):
                     raise programs.Stop("the rest of the cluster is not whole")
                 assert not self.going or owner == self.owner, "the permission belongs to another run"

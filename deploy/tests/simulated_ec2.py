@@ -153,6 +153,8 @@ def add_block_device(original, instance, size, *words, **more):
 @corrects(Instance)
 def attach_eni(original, instance, interface, index):
     require_free(interface)
+    if instance.nics and interface.availability_zone != instance.availability_zone:
+        raise EC2ClientError("InvalidParameterCombination", f"{interface.id} is not in the zone of {instance.id}")
     return original(instance, interface, index)
 
 

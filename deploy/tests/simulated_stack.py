@@ -5,6 +5,7 @@ It looks up a dynamic reference only for a resource that changes anyway.
 """
 
 import base64
+import contextlib
 import dataclasses
 import json
 import re
@@ -20,10 +21,15 @@ from stack_resources import Refusal, Resource, Resources
 PSEUDO = {"Region": REGION, "Partition": PARTITION, "AccountId": DEFAULT_ACCOUNT_ID, "URLSuffix": DOMAIN}
 
 
-def needs_replacement(old: Resource, properties: dict) -> bool:
+def differs_in(group: str, old: Resource, properties: dict) -> bool:
+    """The group is one of the schema's lists of properties."""
     schema = PROVIDER_SCHEMA_MANAGER.get_resource_schema(REGION, old.kind).schema
-    fixed = [path.split("/")[2] for path in schema.get("createOnlyProperties", [])]
-    return any(old.properties.get(key) != properties.get(key) for key in fixed)
+    keys = [path.split("/")[2] for path in schema.get(group, [])]
+    return any(old.properties.get(key) != properties.get(key) for key in keys)
+
+
+def needs_replacement(old: Resource, properties: dict) -> bool:
+    return differs_in("createOnlyProperties", old, properties)
 
 
 class Stack:
@@ -38,10 +44,8 @@ class Stack:
         if name == self.name:
             self.status = status
 
-    def begin(self, body: dict, given: dict, disable_rollback: bool = False) -> threading.Thread:
-        """Creates or updates the stack. A parameter that is not given has its default."""
-        if self.body and not self.status.endswith(("_COMPLETE", "_FAILED") if disable_rollback else "_COMPLETE"):
-            raise Refusal(f"the stack is {self.status}")
+    def checked(self, body: dict, given: dict) -> tuple[dict, dict]:
+        """All parameters, and all that a `Ref` can name besides resources. A parameter that is not given has its default."""
         subnets = {it.id: {"VpcId": it.vpc_id, "AvailabilityZone": it.availability_zone}
                    for it in simulated_ec2.backend().describe_subnets()}
         unknown = [f"{it} is no parameter" for it in given if it not in body["Parameters"]]
@@ -51,6 +55,18 @@ class Stack:
         values = parameters | {f"AWS::{name}": it for name, it in (PSEUDO | {"StackName": self.name}).items()}
         of_ssm = [name for name, it in body["Parameters"].items() if it["Type"].startswith("AWS::SSM::Parameter::Value")]
         values |= {name: self.aws.parameter(parameters[name]) for name in of_ssm}
+        return parameters, values
+
+    def preview(self, body: dict, given: dict) -> list[dict]:
+        """The changes of a change set."""
+        _, values = self.checked(body, given)
+        return Preview(self, body, values).changes()
+
+    def begin(self, body: dict, given: dict, disable_rollback: bool = False) -> threading.Thread:
+        """Creates or updates the stack."""
+        if self.body and not self.status.endswith(("_COMPLETE", "_FAILED") if disable_rollback else "_COMPLETE"):
+            raise Refusal(f"the stack is {self.status}")
+        parameters, values = self.checked(body, given)
         change = Change(self, body, values)
         if self.status.endswith("_COMPLETE") and change.is_empty():
             raise Refusal("No updates are to be performed.")
@@ -168,3 +184,48 @@ class Change:
             case list():
                 return [self.value(it) for it in term]
         return term
+
+
+class Preview(Change):
+    """Changes nothing. As in a change set, the id of a new resource is not known yet, and neither is an attribute of one that changes."""
+
+    UNKNOWN = "not known yet"
+
+    def __init__(self, stack: Stack, body: dict, values: dict):
+        super().__init__(stack, body, values)
+        self.found = {}
+
+    def changes(self) -> list[dict]:
+        changes = {name: self.change_of(name) for name in self.wanted}
+        changes |= {name: {"Action": "Remove"} for name in self.stack.resources if name not in self.wanted}
+        return [{"ResourceChange": change | {"LogicalResourceId": name}} for name, change in changes.items() if change]
+
+    def change_of(self, name: str) -> dict:
+        if name not in self.found:
+            self.found[name] = self.compare(self.stack.resources.get(name), self.written(name))
+        return self.found[name]
+
+    def compare(self, old: Resource | None, written: dict) -> dict:
+        if not old:
+            return {"Action": "Add"}
+        if old.written == written:
+            return {}
+
+        old = dataclasses.replace(old, properties=old.written)
+        if needs_replacement(old, written):
+            return {"Action": "Modify", "Replacement": "True"}
+        may_replace = differs_in("conditionalCreateOnlyProperties", old, written)
+        return {"Action": "Modify", "Replacement": "Conditional" if may_replace else "False"}
+
+    def named(self, name: str):
+        if name in self.values:
+            return self.values[name]
+
+        name, _, attribute = name.partition(".")
+        change = self.change_of(name)
+        if not attribute:
+            return self.stack.resources[name].id if not change or change.get("Replacement") == "False" else self.UNKNOWN
+        with contextlib.suppress(Refusal):
+            if not change:
+                return self.stack.aws.attribute(self.stack.resources[name], attribute)
+        return self.UNKNOWN

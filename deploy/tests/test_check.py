@@ -63,9 +63,28 @@ class Check(unittest.TestCase):
         self.assertIn("nothing was found", self.command("check", Subnets2="172.16.40.0/24", **OWNED))
 
     def test_an_update_is_refused_only_for_what_it_would_break(self):
-        moto_stack.create(self.aws, "wide", self.good | {"VpcNetwork": "172.16.0.0/12"})
+        made = moto_stack.create(self.aws, "wide", self.good | {"VpcNetwork": "172.16.0.0/12"})
         self.assertEqual(self.found("update wide", VpcNetwork="172.61.0.0/16"), ["VpcNetwork"])
-        self.assertIn("wide is updated", Cluster(self.aws.url, {}).command("update wide Routes=create"))
+        self.assertIn("wide is updated", self.cluster_of(made).command("update wide Routes=create"))
+
+    def cluster_of(self, made: dict) -> Cluster:
+        return Cluster(self.aws.url, {name: it["interface"] for name, it in made["nodes"].items()})
+
+    def test_the_routes_wait_until_a_path_is_up(self):
+        cluster = self.cluster_of(moto_stack.create(self.aws, "early", self.good))
+        cluster.verdicts = ["down", "unknown"]
+        self.assertRaisesRegex(Stop, "no path is Up", cluster.command, "update early Routes=create")
+        with mock.patch.object(cluster, "arbiterctl", side_effect=Stop("no node could be reached")):
+            self.assertRaisesRegex(Stop, "not known whether a path is Up", cluster.command, "update early Routes=create")
+        self.assertNotIn("ToDataCentre1", self.aws.stacks["early"].resources)
+
+        cluster.verdicts = ["down", "up"]
+        cluster.command("update early Routes=create")
+        self.assertIn("ToDataCentre1", self.aws.stacks["early"].resources)
+
+    def test_the_role_of_the_owner_can_not_change(self):
+        moto_stack.create(self.aws, "owned", self.good | OWNED)
+        self.assertEqual(self.found("update owned", OwnerRole="", ExternalId="x-1"), ["OwnerRole", "ExternalId"])
 
     def test_all_that_would_fail_is_named_at_once(self):
         ec2, vpc = self.ec2, self.good["Vpc"]

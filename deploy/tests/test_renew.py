@@ -150,6 +150,15 @@ class Renew(unittest.TestCase):
         self.stops(f"--set Image={NEW}", "would be deleted with the instance of gateway-1")
         self.assert_at_rest([OLD] * 3)
 
+    def test_no_gateway_is_replaced_by_one_without_the_password_of_bgp(self):
+        self.cluster.policy += '[bgp]\nasn = 64512\nsecret = "bgp.psk"\n'
+        self.stops(f"--set Image={NEW}", "would lack the password of BGP")
+        self.assert_at_rest([OLD] * 3)
+
+        self.aws.resources.ssm.put_parameter(Name=f"/route-arbiter/{self.name}/bgp.psk", Type="SecureString", Value="of the routers")
+        self.renew()
+        self.assert_at_rest([NEW] * 3)
+
     def test_another_cluster_is_not_asked_for_permission(self):
         first = self.cluster
         self.setUp()

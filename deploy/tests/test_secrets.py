@@ -10,7 +10,7 @@ import moto_stack
 import simulated_ssm
 import template
 import used_account
-from arbiter_stack import encryption, programs
+from arbiter_stack import encryption, keys, programs
 from arbiter_stack.programs import Stop
 from simulated_cluster import Cluster, Killed
 from test_template import GOOD
@@ -79,6 +79,39 @@ class Secrets(unittest.TestCase):
                 self.assertEqual(now["nodes"], self.made["nodes"])
                 self.assertLessEqual(self.made["resources"].items(), now["resources"].items())
                 self.assertLessEqual(self.made["outputs"].items(), now["outputs"].items())
+
+    def findings(self) -> list[str]:
+        """Of `arbiter-stack check`, about this stack. Other tests have left theirs."""
+        try:
+            said = self.laptop.command("check")
+        except Stop as error:
+            said = str(error)
+        return [line.strip() for line in said.splitlines() if f" {self.name}: " in line]
+
+    def test_exposed_secrets_are_found_with_the_step_that_protects_them(self):
+        self.create(template.released("fc8a32b", self.enterContext(tempfile.TemporaryDirectory())))
+        self.store("admin.identity", "tunnel-1.psk", *CERTIFICATES)
+        [finding] = self.findings()
+        self.assertIn(f"can decrypt admin.identity, tunnel-1.psk. Run `arbiter-stack update {self.name}`", finding)
+
+        cluster = Cluster(self.aws.url, {name: it["interface"] for name, it in self.made["nodes"].items()})
+        self.assertIn(f"warning: {finding}", cluster.renew(f"--stack {self.name}"))
+        with mock.patch.multiple(keys, log_in=mock.DEFAULT, render_routers=mock.DEFAULT):
+            for command in ("login", "routers"):
+                self.assertIn(f"warning: {finding}", self.laptop.command(f"{command} {self.name}"))
+
+        self.laptop.command(f"update {self.name}")
+        self.assertEqual(self.findings(), [])
+
+    def test_an_older_version_under_the_default_key_is_found_too(self):
+        self.create()
+        self.store("node-1.key")
+        key = self.aws.resources.parameter(self.path("kms-key.public"))
+        self.ssm.put_parameter(Name=self.path("node-1.key"), Type="SecureString", KeyId=key, Value="the same", Overwrite=True)
+        self.assertRegex("".join(self.findings()), f"node-1.key. Run `arbiter-stack encrypt {self.name}`$")
+
+        self.stack.delete()
+        self.assertRegex("".join(self.findings()), "If that stack is gone for good, delete")
 
     def test_no_update_takes_the_permission_for_a_table_from_the_nodes(self):
         self.create(template.released("4d28d03", self.enterContext(tempfile.TemporaryDirectory())))

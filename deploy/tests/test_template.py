@@ -9,6 +9,7 @@ import arbiter_stack.template
 import hcl2
 import programs
 import template
+from arbiter_stack import rollout
 from cfnlint.schema.manager import PROVIDER_SCHEMA_MANAGER
 from moto_stack import routes
 from rules import decided, refusals
@@ -193,13 +194,14 @@ class Template(unittest.TestCase):
         properties = {path.split("/")[2] for kind in kinds for path in schema.get(kind, [])}
         return self.replacing([value for key, value in resource.get("Properties", {}).items() if key in properties])
 
-    def test_an_update_interrupts_one_node_at_a_time(self):
+    def test_only_types_subnets_and_launches_interrupt_a_node(self):
         kinds = "createOnlyProperties", "conditionalCreateOnlyProperties"
         self.assertEqual(self.interrupting("Gateway1", *kinds), {"GatewayType", "Gateway1Type", "Gateway1Subnet", "Gateway1Launch"})
         self.assertEqual(self.interrupting("Gateway2", *kinds), {"GatewayType", "Gateway2Type", "Gateway2Subnet", "Gateway2Launch"})
         self.assertEqual(self.interrupting("Witness", *kinds), {"WitnessType", "WitnessSubnet", "WitnessLaunch"})
-        said = self.body["Parameters"]["GatewayType"]["Description"]
-        self.assertIn("A change restarts both at once", said)
+
+        interrupting = set().union(*(self.interrupting(it, *kinds) for it in ("Gateway1", "Gateway2", "Witness")))
+        self.assertEqual({it for it in interrupting if not it.endswith("Launch")}, {*rollout.TYPES, *rollout.SUBNETS})
 
     def test_no_resource_names_a_partition_or_region(self):
         text = json.dumps([self.body["Resources"], self.body["Outputs"], template.load(template.OWNER)])
@@ -256,8 +258,8 @@ class Module(unittest.TestCase):
         [instance] = [it['"aws_instance"'] for it in self.files["main.tf"]["resource"] if '"aws_instance"' in it]
         instance = instance['"of"']
         ignored = str(instance["lifecycle"][0]["ignore_changes"])
-        # The provider replaces an instance if one of these changes, and all instances have the same.
-        for name in ("ami", "key_name", "root_block_device"):
+        # The provider stops or replaces an instance if one of these changes, and several instances have the same.
+        for name in ("ami", "instance_type", "key_name", "root_block_device"):
             self.assertIn(name, instance)
             self.assertIn(name, ignored)
 

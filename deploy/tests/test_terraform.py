@@ -163,6 +163,24 @@ class Apply(WithTofu):
         active_tunnel = "tunnel-2"
     """
 
+    def assert_link_is_private(self, ec2, interfaces: dict):
+        [link] = admitted(ec2, interfaces["gateway-1"], "udp", 4789)
+        self.assertEqual({node for node, it in interfaces.items() if link in groups_of(ec2, it)}, {"gateway-1", "gateway-2"})
+        for packets in [("tcp", 4789), ("udp", 4788), ("udp", 4790), ("icmp",), ("47",)]:
+            self.assertIn("172.16.0.0/16", admitted(ec2, interfaces["gateway-2"], *packets), packets)
+
+    def assert_one_subnet_changes_at_a_time(self):
+        file = self.folder / "main.tf"
+        witness_moves = file.read_text().replace("aws_subnet.of[2].id", "aws_subnet.of[0].id")
+        replace = '-replace=module.vpn.aws_network_interface.of["witness"]'
+
+        file.write_text(witness_moves.replace("gateway_2_subnet    = aws_subnet.of[1]", "gateway_2_subnet = aws_subnet.of[2]"))
+        self.assertIn("Another subnet gives gateway-2", self.tofu("plan", "-input=false", "-json", replace, exit_code=1))
+
+        file.write_text(witness_moves)
+        self.assertIn("Another subnet gives witness", self.tofu("plan", "-input=false", "-json", exit_code=1))
+        self.tofu("plan", "-input=false", replace)
+
     def test_an_installation_of_the_earlier_module_keeps_its_route_and_its_nodes_and_is_then_renewed(self):
         ec2, ssm = (moto_stack.client(it, self.url) for it in ("ec2", "ssm"))
         old, new = [it["ImageId"] for it in ec2.describe_images()["Images"] if it["RootDeviceType"] == "ebs"][:2]
@@ -192,17 +210,23 @@ class Apply(WithTofu):
             cluster.renew("--module module.vpn --terraform tofu")
 
         self.tofu("apply", "plan")
+        self.assert_link_is_private(ec2, interfaces)
         ssm.put_parameter(Name="/route-arbiter/shop/tunnel-1.psk", Type="SecureString", Value="of the router")
         cluster.command("encrypt shop")
         [version] = ssm.get_parameter_history(Name="/route-arbiter/shop/tunnel-1.psk", WithDecryption=True)["Parameters"]
         self.assertRegex(f"{version['Value']} {version['KeyId']}", "^of the router arn:aws:kms:")
+
+        self.MORE += '\ngateway_type = "c5.large"'
+        self.assertEqual(self.planned(self.MORE), {}, "an apply would stop both gateways")
 
         simulated_ec2.end(cluster.instance("gateway-1"))
         for _ in range(2):
             cluster.renew("--module module.vpn --terraform tofu")
             self.assertEqual((cluster.images(), cluster.terminated), ([new] * 3, ["witness", "gateway-2"]))
         self.assertEqual([it.image_id for it in cluster.spares], [new])
+        self.assertEqual({cluster.instance(it).instance_type for it in ("gateway-1", "gateway-2")}, {"c5.large"})
         self.assertEqual(self.planned(self.MORE), {})
+        self.assert_one_subnet_changes_at_a_time()
 
         planned = self.planned(self.MORE + self.WAY_BACK)
         cluster = tomllib.loads(planned["module.vpn.aws_ssm_parameter.configuration"]["value"])

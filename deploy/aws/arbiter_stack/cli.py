@@ -11,12 +11,14 @@ import tempfile
 from pathlib import Path
 
 from . import deploy, keys
-from .encryption import encrypt_secrets
+from .cluster import status_of_own
+from .encryption import ROOT, encrypt_secrets, require_no_exposure, warn_of_exposures
 from .module import Module
 from .nodes import NODES
-from .programs import Stop, status
+from .programs import Stop
 from .renew import Renewal, name_interface_of_witness
 from .stack import SETTINGS, Stack
+from .update import update
 
 ABOUT = "Works on a stack of Route Arbiter, with your AWS credentials. Needs the AWS CLI and arbiterctl. docs/deploying.md says more."
 
@@ -32,6 +34,16 @@ Run it again after any interruption: it goes on where it was.
 """
 
 
+def seconds(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("it must be at least 1")
+    return int(text)
+
+
+def add_patience(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--patience", type=seconds, default=900, help="seconds for a node to go, and to come back (default: 900)")
+
+
 def add_options_of_renew(parser: argparse.ArgumentParser) -> None:
     owner = parser.add_mutually_exclusive_group(required=True)
     owner.add_argument("--stack", metavar="NAME", help="the name of the stack")
@@ -39,7 +51,7 @@ def add_options_of_renew(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a parameter of the stack")
     parser.add_argument("--var-file", action="append", default=[], metavar="FILE", help="variables for the plans of the module")
     parser.add_argument("--terraform", metavar="PROGRAM", help="default: terraform, or tofu if only that is installed")
-    parser.add_argument("--patience", type=int, default=900, metavar="SECONDS", help="for a node to go, and to come back (default: 900)")
+    add_patience(parser)
     parser.add_argument("--no-trial", action="store_true", help="boot no spare instance first")
     parser.add_argument("nodes", nargs="*", metavar="NODE", help=", ".join(NODES))
 
@@ -51,8 +63,6 @@ def check_options_of_renew(parser: argparse.ArgumentParser, given: argparse.Name
         parser.error(f"--set takes NAME=VALUE for {', '.join(SETTINGS)}")
     if given.module and given.set or given.stack and (given.var_file or given.terraform):
         parser.error("--set is for a stack. --var-file and --terraform are for a module")
-    if given.patience < 1:
-        parser.error("--patience must be at least 1")
 
 
 def renew(given: argparse.Namespace) -> None:
@@ -63,9 +73,8 @@ def renew(given: argparse.Namespace) -> None:
         else:
             program = given.terraform or next(filter(shutil.which, ("terraform", "tofu")), "terraform")
             owner = Module(given.module, program, [f"-var-file={it}" for it in given.var_file], Path(folder))
-        # The permission of another cluster would protect nothing. Its name could be the same.
-        if owner.interfaces["gateway-1"] not in [it["interface"] for it in status()["gateways"]]:
-            raise Stop(f"arbiterctl talks to another cluster: no gateway there has {owner.interfaces['gateway-1']}")
+        warn_of_exposures(f"{ROOT}/{owner.name}")
+        status_of_own(owner.interfaces["gateway-1"])
         name_interface_of_witness(owner.interfaces["witness"], Path(folder))
         Renewal(owner, given.patience, not given.no_trial).all(given.nodes)
 
@@ -77,7 +86,21 @@ def setting(text: str) -> tuple[str, str]:
     return name.strip(), value.strip()
 
 
+def check(given: argparse.Namespace) -> None:
+    if given.parameters:
+        warn_of_exposures()
+        deploy.require_fit(dict(given.parameters))
+    else:
+        require_no_exposure()
+
+
+def render_routers(given: argparse.Namespace) -> None:
+    warn_of_exposures(f"{ROOT}/{given.stack}")
+    keys.render_routers(given.stack, given.out)
+
+
 def log_in(given: argparse.Namespace) -> None:
+    warn_of_exposures(f"{ROOT}/{given.stack}")
     keys.log_in(given.stack, given.person or f"{getpass.getuser()}@{socket.gethostname()}", given.endpoint)
 
 
@@ -93,8 +116,8 @@ def add_first_steps(commands: argparse._SubParsersAction[argparse.ArgumentParser
     person.add_argument("--as", dest="person", metavar="NAME", help="your name in the history (default: user@host)")
     person.add_argument("--endpoint", metavar="ADDRESSES", help="the nodes, with commas between them (default: their Elastic IPs)")
 
-    command = commands.add_parser("check", parents=[parameters], help="name all that would let a new stack fail; changes nothing")
-    command.set_defaults(run=lambda given: deploy.require_fit(dict(given.parameters)))
+    command = commands.add_parser("check", parents=[parameters], help="name exposed secrets, and all that would let a new stack fail")
+    command.set_defaults(run=check)
 
     command = commands.add_parser("create", parents=[stack, parameters, person], help="check, create a stack, and log in")
     command.add_argument("--no-check", action="store_true", help="leave out the check")
@@ -105,11 +128,12 @@ def add_first_steps(commands: argparse._SubParsersAction[argparse.ArgumentParser
 
     command = commands.add_parser("routers", parents=[stack], help="write the configuration of the routers, with their keys")
     command.add_argument("--out", default="routers", metavar="FOLDER", help="default: routers")
-    command.set_defaults(run=lambda given: keys.render_routers(given.stack, given.out))
+    command.set_defaults(run=render_routers)
 
-    command = commands.add_parser("update", parents=[stack, parameters], help="take this version's template; keeps all other parameters")
-    command.add_argument("--no-check", action="store_true", help="leave out the check of tags, networks and BGP")
-    command.set_defaults(run=lambda given: deploy.update(given.stack, dict(given.parameters), not given.no_check))
+    command = commands.add_parser("update", parents=[stack, parameters], help="change parameters and the template, one node at a time")
+    command.add_argument("--no-check", action="store_true", help="leave out the check of tags, paths, networks and BGP")
+    add_patience(command)
+    command.set_defaults(run=lambda given: update(given.stack, dict(given.parameters), not given.no_check, given.patience))
 
     command = commands.add_parser("encrypt", parents=[stack], help="move the secrets in SSM under the cluster's own KMS key")
     command.set_defaults(run=lambda given: encrypt_secrets(given.stack))

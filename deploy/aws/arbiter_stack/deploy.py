@@ -1,13 +1,11 @@
-"""Creates and updates a stack."""
+"""Deploys the template, and creates a stack."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from . import check, programs, template
 from .encryption import encrypt_secrets
-from .programs import Stop, describe, say
-from .stack import AFTER_FAILURE, as_parameter, failure, has_failed, settled
+from .programs import Stop, say
+from .stack import AFTER_FAILURE, as_parameter, failure, has_failed
 
 
 def refuse(problems: list[str]) -> None:
@@ -41,6 +39,13 @@ def deploy(name: str, given: dict[str, str], *options: str) -> None:
         raise Stop(f"{error}\n  The events of the stack: {failure(name)}\n  First boots: aws logs tail /route-arbiter/{name}") from error
 
 
+def update_stack(name: str, given: dict[str, str]) -> None:
+    if has_failed(name):
+        deploy(name, given | AFTER_FAILURE, "--disable-rollback")
+    else:
+        deploy(name, given)
+
+
 def create(name: str, given: dict[str, str], with_check: bool) -> None:
     # As an update, this would delete the routes.
     if exists(name):
@@ -53,39 +58,3 @@ def create(name: str, given: dict[str, str], with_check: bool) -> None:
     # Some may have been stored before the stack, or by an older package.
     encrypt_secrets(name)
     say(f"{name} is complete. Next: `arbiter-stack routers {name}`")
-
-
-def harms(present: dict[str, str], wanted: dict[str, str]) -> Iterator[str]:
-    """Changes that CloudFormation would make, and that stop the traffic."""
-    if bool(present["Router2"]) != bool(wanted["Router2"]):
-        yield "Router2: the number of tunnels can't change. Create another stack"
-
-    if present["Routes"] == "create" and wanted["Routes"] != "later":
-        for name in ("Routes", "DataCentreNetwork", "RouteTable1", "RouteTable2"):
-            if present[name] not in ("", wanted[name]):
-                yield f"{name}: CloudFormation would delete routes that are in use. If you want that, update with Routes=later first"
-
-
-def old_tags(name: str, present: dict[str, str]) -> Iterator[str]:
-    """The first template let the nodes change what had the value `managed`, and this one asks for the name of the stack."""
-    for table in describe("route-tables", "RouteTables", {"tag:route-arbiter": "managed"}):
-        if name != "managed" and table["RouteTableId"] in (present["RouteTable1"], present["RouteTable2"]):
-            remedy = "Change the tag first, as deploy/README.md says"
-            yield f"{table['RouteTableId']} has the tag route-arbiter=managed, so the nodes could no longer move its route. {remedy}"
-
-
-def update(name: str, given: dict[str, str], with_check: bool) -> None:
-    present = {it["ParameterKey"]: it["ParameterValue"] for it in settled(name)["Parameters"]}
-    if "PackageSha256" not in present:
-        raise Stop(f"{name} is no stack of Route Arbiter")
-    given = {"Routes": present["Routes"] or "later"} | given
-    refuse(list(harms(present, present | given)))
-    if with_check:
-        refuse([*old_tags(name, present), *check.new_problems(present, present | given)])
-
-    if has_failed(name):
-        deploy(name, given | AFTER_FAILURE, "--disable-rollback")
-    else:
-        deploy(name, given)
-    say(f"{name} is updated")
-    encrypt_secrets(name)

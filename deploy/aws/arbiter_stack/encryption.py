@@ -11,6 +11,8 @@ from .programs import Stop, await_free_names, aws, aws_with_secret, parameter, s
 
 SECRETS = (".identity", ".key", ".psk")
 COPY = ".copy"
+ROOT = "/route-arbiter"
+DEFAULT_KEY = "alias/aws/ssm"
 
 # A new parameter may not be visible at once.
 VISIBLE_WITHIN_S = 30
@@ -30,6 +32,48 @@ def encrypt_secrets(cluster: str) -> None:
     say(f"all secrets of {cluster} are under {key}")
 
 
+def is_exposed(name: str) -> bool:
+    """A parameter without a key is not encrypted at all."""
+    return name.removesuffix(COPY).endswith(SECRETS) and not keys_of(name).isdisjoint({DEFAULT_KEY, None})
+
+
+def exposures(path: str = ROOT) -> list[str]:
+    """One finding for each cluster below this path whose secrets any reader of the account can decrypt."""
+    names = sorted(it["Name"] for it in aws("ssm get-parameters-by-path", Path=path, Recursive=True)["Parameters"])
+    exposed: dict[str, list[str]] = {}
+    for name in filter(is_exposed, names):
+        cluster, _, secret = name.removeprefix(f"{ROOT}/").partition("/")
+        exposed.setdefault(cluster, []).append(secret)
+
+    danger = "any role with ReadOnlyAccess can decrypt"
+    return [f"{cluster}: {danger} {', '.join(secrets)}. {remedy(cluster, names)}" for cluster, secrets in exposed.items()]
+
+
+def remedy(cluster: str, names: list[str]) -> str:
+    if f"{ROOT}/{cluster}/kms-key.public" in names:
+        return f"Run `arbiter-stack encrypt {cluster}`"
+    if f"{ROOT}/{cluster}/cluster.toml" in names:
+        return f"Run `arbiter-stack update {cluster}`. For the module, apply this version, and run `arbiter-stack encrypt {cluster}`"
+    return f"`arbiter-stack create {cluster}` will protect them. If that stack is gone for good, delete {ROOT}/{cluster} in SSM"
+
+
+def warn_of_exposures(path: str = ROOT) -> None:
+    """This is not what the command was asked for, so it never stops it."""
+    try:
+        findings = exposures(path)
+    except Stop as error:
+        findings = [f"it is not known who can decrypt the secrets below {path}: {error}"]
+
+    for finding in findings:
+        say(f"warning: {finding}")
+
+
+def require_no_exposure() -> None:
+    if findings := exposures():
+        raise Stop("\n  ".join(["secrets in this region are not protected:", *findings]))
+    say("no stack or module in this region has a secret under the default key of SSM. To check a new stack, give its parameters")
+
+
 def move_secrets(cluster: str, key: str) -> None:
     names = sorted(it["Name"] for it in aws("ssm get-parameters-by-path", Path=f"/route-arbiter/{cluster}")["Parameters"])
     exposed = [name for name in names if name.endswith(SECRETS) and keys_of(name) != {key}]
@@ -37,7 +81,7 @@ def move_secrets(cluster: str, key: str) -> None:
     if not exposed and not copies:
         return
     if Note(cluster).read():
-        raise Stop("`arbiter-stack renew` has not finished, and its new instance needs them")
+        raise Stop("an update or `arbiter-stack renew` has not finished, and a new instance needs them")
 
     values = {name.removesuffix(COPY): value_of(name) for name in copies + exposed}
     say("\n  ".join([f"storing these SSM parameters anew under {key}, which takes two minutes:", *values]))

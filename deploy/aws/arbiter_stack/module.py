@@ -40,14 +40,18 @@ class Module:
         for node in NODES:
             change = self.changes[f'aws_instance.of["{node}"]']
             before, after = change["before"] or {}, change["after"]
-            outdated = any((before.get(key) or "") != (after.get(key) or "") for key in ("ami", "key_name", "user_data"))
-            rollback = f"give the module its former package and an SSM parameter with {before.get('ami')}, apply, and run this again"
+            outdated = any((before.get(key) or "") != (after.get(key) or "") for key in ("ami", "instance_type", "key_name", "user_data"))
+            rollback = f"give the module its former package, types and image ({before.get('ami')}), apply, and run this again"
             found[node] = Node(self.interfaces[node], outdated, rollback if before else "")
         return found
 
-    def next_launch(self) -> Launch | None:
-        change = self.changes.get("terraform_data.launch")
-        return Launch(**change["after"]["input"]) if change else None
+    def next_launch(self, node: str) -> Launch | None:
+        if not (change := self.changes.get("terraform_data.launch")):
+            return None
+
+        launch = Launch(**change["after"]["input"])
+        launch.request["InstanceType"] = self.changes[f'aws_instance.of["{node}"]']["after"]["instance_type"]
+        return launch
 
     def launch(self, node: str) -> None:
         self.plan(node)

@@ -1,4 +1,4 @@
-"""Whose turn it is in a renewal."""
+"""Whose turn it is in a renewal or an update."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from .programs import Stop, await_free_names, aws, parameter, say
 ALIVE_EVERY_S = 10.0
 SILENCE_S = 35.0
 
-# The node whose turn it is, its instance before, the rollback, and the owner of its permission to go.
+# The node whose turn it is, and the owner of its maintenance lock. A renewal adds its instance before, and the rollback. An update adds
+# its interface before, and the parameters.
 Turn = dict[str, str]
 
 

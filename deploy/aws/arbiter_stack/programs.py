@@ -50,9 +50,13 @@ def arbiterctl(*words: str) -> str:
     return run("arbiterctl", *words)
 
 
-def status() -> Any:
+def answer(command: str) -> Any:
     # With 3, the answer contains a problem.
-    return json.loads(run("arbiterctl", "status", "-o", "json", good=(0, 3)))
+    return json.loads(run("arbiterctl", command, "-o", "json", good=(0, 3)))
+
+
+def status() -> Any:
+    return answer("status")
 
 
 def wait(limit_s: float, otherwise: str, reached: Callable[[], bool]) -> None:

@@ -6,13 +6,14 @@ import json
 import re
 import secrets
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from . import trial
+from .cluster import Lock, takes_part
 from .module import Module
 from .nodes import NODES
 from .note import Note, Turn
-from .programs import AWS_PATIENCE_S, Stop, arbiterctl, aws, interface, say, status, wait
+from .programs import AWS_PATIENCE_S, Stop, arbiterctl, aws, interface, parameter, say, status, wait
 from .stack import Stack
 
 
@@ -28,13 +29,19 @@ def name_interface_of_witness(name: str, folder: Path) -> None:
             arbiterctl("policy", "apply", str(folder / "policy.toml"), "--version", str(policy["policy_version"] + 1), "--yes")
 
 
-def takes_part(name: str, cluster: Any) -> bool:
-    return any(it["name"] == name and it["fresh"] and it["disk"] == "recorded" and it["stores"] is not False for it in cluster["members"])
+def require_password_of_bgp(cluster: str) -> None:
+    """A new gateway without it would have no session."""
+    policy = json.loads(arbiterctl("policy", "show", "-o", "json"))["toml"]
+    sections = [section for section in re.split(r"(?m)^(?=\[)", policy) if section.startswith("[bgp]")]
+    if not (found := re.search(r'(?m)^secret = "(.*?)"', "".join(sections))):
+        return
 
-
-def as_owner(turn: Turn) -> tuple[str, ...]:
-    """A run goes on with the permission of an earlier one. An older script has named no owner."""
-    return ("--owner", turn["owner"]) if "owner" in turn else ()
+    name = f"/route-arbiter/{cluster}/bgp.psk"
+    if found[1] != "bgp.psk":
+        raise Stop(f"a new gateway gets the password of BGP only as bgp.psk. Rename {found[1]} on the gateways and in the policy")
+    if not parameter(name):
+        store = f"aws ssm put-parameter --type SecureString --name {name} --value file://bgp.psk"
+        raise Stop(f"a new gateway would lack the password of BGP. Run `{store}`, and then `arbiter-stack update {cluster}`")
 
 
 class Untouched(Stop):
@@ -45,10 +52,11 @@ class Renewal:
     def __init__(self, owner: Stack | Module, patience_s: int, with_trial: bool):
         self.needs_trial = with_trial
         self.owner, self.patience_s = owner, patience_s
-        self.waiting = ("--wait", "--timeout", f"{patience_s}s", "--yes")
         self.note = Note(owner.name)
         # The survey updates the stack, which would disturb another run.
         self.left_over = self.note.left_over()
+        if self.left_over and "parameters" in self.left_over:
+            raise Stop(f"an update has not finished with {self.left_over['node']}. Run `arbiter-stack update {owner.name}` first")
         self.nodes = owner.survey()
 
     def instance(self, name: str) -> str:
@@ -60,6 +68,8 @@ class Renewal:
     def all(self, named: list[str]) -> None:
         instances, cluster = {name: self.instance(name) for name in NODES}, status()
         due = set(named) or {name for name, it in self.nodes.items() if it.outdated or not instances[name]}
+        if any(instances[name] for name in due - {"witness"}):
+            require_password_of_bgp(self.owner.name)
         if turn := self.left_over:
             name = turn["node"]
             self.one(turn, replace=name in due or instances[name] in ("", turn["instance"]))
@@ -91,10 +101,7 @@ class Renewal:
                 wait(AWS_PATIENCE_S, f"{free} is still in use", lambda: interface(free)["Status"] == "available")
                 say(f"{name}: launching a new instance")
                 self.owner.launch(name)
-            say(f"{name}: waiting until the cluster is whole")
-            # Until then the gateway stays drained, so the cluster does not restart it in its first boot.
-            wait(self.patience_s, "its node has not joined", lambda: takes_part(name, status()))
-            arbiterctl("may-go", name, "--done", *as_owner(turn), *self.waiting)
+            Lock(turn, self.patience_s).release_when_back()
         except Stop as error:
             advice = [
                 f"{name} has not come back, so no further node is touched: {error}",
@@ -105,13 +112,12 @@ class Renewal:
 
     def terminate(self, turn: Turn) -> None:
         name = turn["node"]
-        instance, lasts = self.instance(name), f"{2 * AWS_PATIENCE_S + self.patience_s}s"
+        instance = self.instance(name)
         try:
             # A node that has failed has nothing to lose.
             if instance and self.needs_trial and takes_part(name, status()):
-                self.try_out(instance)
-            say(f"{name}: waiting until it may go")
-            arbiterctl("may-go", name, "--new-disk", "--reason", "a new instance", "--for", lasts, *as_owner(turn), *self.waiting)
+                self.try_out(name, instance)
+            Lock(turn, self.patience_s).take("a new instance", "--new-disk")
             if instance:
                 say(f"{name}: terminating {instance}")
                 # The stack or the module would first detach the interface of the witness's probe, which raises a false alarm.
@@ -119,9 +125,9 @@ class Renewal:
         except Stop as error:
             raise (Untouched if instance == turn["instance"] else Stop)(f"{name} can't be replaced: {error}") from error
 
-    def try_out(self, like: str) -> None:
+    def try_out(self, node: str, like: str) -> None:
         try:
-            trial.try_out(self.owner.name, self.owner.next_launch(), like, self.patience_s)
+            trial.try_out(self.owner.name, self.owner.next_launch(node), like, self.patience_s)
         except Stop as error:
             if isinstance(self.owner, Stack):
                 self.owner.undo_settings()
@@ -131,7 +137,7 @@ class Renewal:
     def give_up(self, turn: Turn, reason: str) -> NoReturn:
         try:
             self.note.delete()
-            arbiterctl("may-go", turn["node"], "--done", *as_owner(turn), "--yes")
+            Lock(turn, self.patience_s).release()
         except Stop as error:
             reason += f"\n  It may still have the permission to go: {error}"
         raise Stop(reason)

@@ -31,6 +31,16 @@ def settled(name: str) -> Any:
     return stack
 
 
+def parameters_of(name: str) -> dict[str, str]:
+    return {it["ParameterKey"]: it["ParameterValue"] for it in settled(name)["Parameters"]}
+
+
+def resources_of(name: str) -> dict[str, Any]:
+    """The id of each resource, by its name in the template."""
+    listed = aws("cloudformation describe-stack-resources", StackName=name)["StackResources"]
+    return {it["LogicalResourceId"]: it.get("PhysicalResourceId") for it in listed}
+
+
 def failure(name: str) -> str:
     """The first failure of the last creation or update. The newest event comes first."""
     reason = "its events name no reason"
@@ -62,12 +72,11 @@ class Stack:
         self.before = self.parameters()
         if "Zones" not in self.before:
             raise Stop(f"the template of {name} is too old. Update the stack with `arbiter-stack update {name}`: that interrupts no node")
-        listed = aws("cloudformation describe-stack-resources", StackName=name)["StackResources"]
-        self.ids = {it["LogicalResourceId"]: it.get("PhysicalResourceId") for it in listed}
+        self.ids = resources_of(name)
         self.interfaces = {node: self.ids[f"{it}Interface"] for node, it in NODES.items()}
 
     def parameters(self) -> dict[str, str]:
-        return {it["ParameterKey"]: it["ParameterValue"] for it in settled(self.name)["Parameters"]}
+        return parameters_of(self.name)
 
     def update(self, changed: dict[str, str]) -> None:
         options = {}
@@ -134,7 +143,7 @@ class Stack:
         values = (launch["ImageId"], device, launch.get("KeyName", ""), script["PACKAGE"], script["PACKAGE_SHA256"])
         return shlex.join(["arbiter-stack", "renew", "--stack", self.name, *(f"--set={key}={it}" for key, it in zip(SETTINGS, values))])
 
-    def next_launch(self) -> Launch:
+    def next_launch(self, node: str) -> Launch:
         user_data = base64.b64decode(self.launch_template(self.version)["LaunchTemplateData"]["UserData"]).decode()
         return Launch(user_data, {"LaunchTemplate": {"LaunchTemplateId": self.ids["Launch"], "Version": self.version}})
 

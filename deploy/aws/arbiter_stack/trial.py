@@ -16,7 +16,7 @@ SWITCH = "\nTRIAL=''\n"
 
 
 def try_out(cluster: str, launch: Launch | None, like: str, patience_s: int) -> None:
-    """The spare instance has the subnet, the type and the role of the instance `like`."""
+    """The spare instance has the subnet and the role of the instance `like`, and its type unless the launch names another one."""
     if not launch or SWITCH not in launch.user_data:
         say("warning: this template or module is too old for a trial boot")
         return
@@ -38,14 +38,13 @@ def start(cluster: str, launch: Launch, like: str, stream: str) -> None:
         "ec2 run-instances",
         MinCount=1,
         MaxCount=1,
-        InstanceType=model["InstanceType"],
         IamInstanceProfile={"Arn": model["IamInstanceProfile"]["Arn"]},
         NetworkInterfaces=[{"DeviceIndex": 0, "SubnetId": model["SubnetId"], "Groups": groups, "AssociatePublicIpAddress": True}],
         # It shuts down by itself, in case this program is killed.
         InstanceInitiatedShutdownBehavior="terminate",
         UserData=launch.user_data.replace(SWITCH, f"\nTRIAL='{stream}'\n"),
         TagSpecifications=[{"ResourceType": "instance", "Tags": tags}],
-        **launch.request,
+        **({"InstanceType": model["InstanceType"]} | launch.request),
     )
 
 
