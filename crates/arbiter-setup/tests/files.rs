@@ -142,6 +142,42 @@ fn a_router_with_bgp_a_password_and_a_neighbour() {
     check("bgp", files);
 }
 
+/// The text of `bgp.ios` for each of two routers that are neighbours.
+fn cisco_routers_with_bgp() -> Vec<String> {
+    let all = both(&format!(
+        "peer_neighbors = [\"10.10.1.2\"]\n{SECOND}peer_neighbors = [\"10.10.1.1\"]\n[bgp]\nasn = 64512\npeer_asn = 65000"
+    ));
+    all.iter().flat_map(|tunnel| render_routing(tunnel, &all, End::Cisco)).map(|file| file.text).collect()
+}
+
+#[test]
+fn a_cisco_router_sends_communities_to_each_neighbour() {
+    for text in cisco_routers_with_bgp() {
+        let neighbors: Vec<&str> = text.lines().filter_map(|line| line.strip_suffix(" activate")).collect();
+        assert_eq!(neighbors.len(), 2);
+        for neighbor in neighbors {
+            assert!(text.contains(&format!("{neighbor} send-community\n")), "{text}");
+        }
+    }
+}
+
+/// On IOS, a route from the other router or from the gateway would displace it.
+#[test]
+fn nothing_competes_with_the_last_resort_of_a_subnet_on_cisco_routers() {
+    let routers = cisco_routers_with_bgp();
+    for (network, expected) in
+        [("172.16.3.0", [true, false]), ("172.16.4.0", [false, true]), ("172.16.0.0", [true, true])]
+    {
+        let has_route = routers.iter().map(|text| text.contains(&format!("ip route {network} ")));
+        assert_eq!(Vec::from_iter(has_route), expected, "{network}");
+    }
+
+    for text in &routers {
+        assert!(text.contains("arbiter-gateway deny 10\n match metric 4290000000\n"), "{text}");
+        assert!(!text.contains("  network 172.16."), "it would announce the route to Null0, too: {text}");
+    }
+}
+
 #[test]
 fn with_detours_each_gateway_has_a_link_to_the_other_one() {
     assert!(links("").is_empty());

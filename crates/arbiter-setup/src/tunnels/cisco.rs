@@ -232,7 +232,7 @@ fn dropped(network: &Ipv4Net) -> String {
     format!("ip route {} {} Null0 {WORST_DISTANCE}\n", network.address, network.mask())
 }
 
-const fn tag(route: Announcement) -> usize {
+pub(super) const fn tag(route: Announcement) -> usize {
     match route.when {
         When::TunnelWorks => TAG + route.rank,
         When::Always => TAG_OF_LAST_RESORT + route.rank,

@@ -13,6 +13,9 @@ const CHARS_MAX: usize = 128;
 /// Linux accepts no longer password for TCP.
 const PASSWORD_CHARS_MAX: usize = 80;
 
+/// Not every release of Cisco IOS accepts a longer password for BGP.
+const PASSWORD_CHARS_MAX_OF_IOS: usize = 25;
+
 /// A longer file is something else.
 const FILE_BYTES_MAX: u64 = 1_024;
 
@@ -100,6 +103,14 @@ impl Secret {
             write!(digits, "{byte:02x}").unwrap_or_default();
         }
         Self(digits)
+    }
+
+    /// Why Cisco IOS may refuse this as a password of BGP. Other routers take it.
+    pub fn objection_of_ios(&self) -> Option<String> {
+        if self.0.len() > PASSWORD_CHARS_MAX_OF_IOS {
+            return Some(format!("it has more than {PASSWORD_CHARS_MAX_OF_IOS} characters"));
+        }
+        self.0.starts_with(|first: char| first.is_ascii_digit()).then(|| "it begins with a digit".to_owned())
     }
 
     /// The key itself. Write it only to files that nobody but their owner can read.

@@ -56,6 +56,7 @@ fn render_all(args: &RenderArgs) -> Result<String, Failure> {
             said += &format!("  warning: {LEGACY_WARNING}\n");
         }
     }
+    said += &warning_about_password(&all).unwrap_or_default();
     let refused = |refused: arbiter_config::Refused| Failure::new(Exit::Usage, refused.to_string());
     let links = parse_links(&args.file, &text).map_err(refused)?;
     let has = |link: &LinkConfig, name: &String| link.tunnels.iter().any(|it| it.path.as_str() == name);
@@ -103,6 +104,16 @@ fn with_password(config: &TunnelConfig) -> Result<Tunnel, Failure> {
             Some(Secret::read_password(path).map_err(|bad| bad_secret("`[bgp]`", path, &bad))?);
     }
     Ok(tunnel)
+}
+
+/// All sessions have the same password. The files of Linux routers work with it, so this is no failure.
+fn warning_about_password(tunnels: &[Tunnel]) -> Option<String> {
+    let password = tunnels.iter().find_map(|tunnel| tunnel.bgp.as_ref()?.password.as_ref())?;
+    let objection = password.objection_of_ios()?;
+    Some(format!(
+        "warning: Cisco IOS may refuse the password of BGP, because {objection}. For such a router, write what \
+         `echo k$(openssl rand -hex 12)` prints into its file\n"
+    ))
 }
 
 fn bad_secret(owner: &str, path: &Path, bad: &BadSecretFile) -> Failure {

@@ -68,6 +68,30 @@ fn the_files_of_each_end_are_in_their_own_folder() {
 }
 
 #[test]
+fn a_password_of_bgp_that_ios_may_refuse_is_named() {
+    let folder = folder_with_a_file();
+    let file = folder.path().join("cluster.toml");
+    let bgp = "\n[bgp]\nasn = 64512\npeer_asn = 65000\nsecret = \"bgp.psk\"\n";
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + bgp).unwrap();
+    for secret in ["tunnel-1.psk", "tunnel-2.psk", "bgp.psk"] {
+        assert_eq!(tunnels(folder.path(), &["secret", secret]).code, 0);
+    }
+
+    for (password, objection) in [
+        ("k".repeat(26), Some("more than 25 characters")),
+        ("7".repeat(25), Some("begins with a digit")),
+        ("k".repeat(25), None),
+    ] {
+        std::fs::write(folder.path().join("bgp.psk"), &password).unwrap();
+        let rendered = tunnels(folder.path(), &["render", "cluster.toml"]);
+
+        assert!(rendered.code == 0 && !rendered.out.contains(&password), "{rendered:?}");
+        assert_eq!(rendered.out.contains("Cisco IOS"), objection.is_some(), "{rendered:?}");
+        assert!(rendered.out.contains(objection.unwrap_or_default()), "{rendered:?}");
+    }
+}
+
+#[test]
 fn with_detours_each_gateway_gets_a_link() {
     let folder = folder_with_a_file();
     let file = folder.path().join("cluster.toml");

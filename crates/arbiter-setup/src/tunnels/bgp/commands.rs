@@ -1,8 +1,10 @@
 //! The commands for FRR and for Cisco IOS XE. Most are the same.
 
+use super::ios_last_resorts::{self, INTO_BGP, INTO_OSPF};
 use super::{PREFERENCE_OF_GIVING_WAY, PREFERENCE_OF_SHUTDOWN, ROUTES_MAX, Router, last_resorts};
-use crate::tunnels::announcement::{METRIC, METRIC_OF_LAST_RESORT};
+use crate::tunnels::announcement::{Announcement, METRIC};
 use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
+use crate::tunnels::cisco::tag;
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Tunnel;
 use arbiter_config::Ipv4Net;
@@ -13,12 +15,8 @@ use std::net::IpAddr;
 /// The distance of the first tunnel's last resort, and the worst one. Routes from a neighbour have 200.
 const DISTANCES: (usize, usize) = (210, 249);
 
-/// FRR would rank the routes of a drained gateway behind the last resorts, also if it is the only one left. Here the MED is enough, so the
-/// route map removes the community: its list, and the line that uses it.
-const KEEP_LOCAL_PREFERENCE: (&str, &str) = (
-    "bgp community-list standard arbiter-drained permit graceful-shutdown\n",
-    " set comm-list arbiter-drained delete\n",
-);
+const NEEDS_ROUTE: &str =
+    "  ! IOS announces each of these only while it has a route to exactly that network, and not from BGP.";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Dialect {
@@ -54,7 +52,8 @@ bfd
 
 pub(in crate::tunnels) fn cisco(router: &Router<'_>) -> RenderedFile {
     let mut text = format!(
-        "! {MARK}. Paste this after the files of all tunnels of this router. Adapt the number of the OSPF process.\n"
+        "! {MARK}. Paste this after the files of all tunnels of this router. Adapt the number of the OSPF process.\n\
+         ! If BGP or OSPF redistributes static routes already, add the entries of our route map to yours, and leave out that line.\n"
     );
     for (tunnel, _) in router.sessions.iter().filter(|(_, peering)| peering.session.has_bfd) {
         text += &format!(
@@ -71,7 +70,7 @@ route-map arbiter-vpc permit 10
  match ip address prefix-list arbiter-vpc
 router ospf 1
  redistribute bgp {} metric {METRIC} subnets route-map arbiter-vpc
- redistribute static metric {METRIC_OF_LAST_RESORT} subnets route-map arbiter-vpc
+ redistribute static subnets route-map {INTO_OSPF}
 ",
         router.asn
     );
@@ -104,34 +103,20 @@ impl Dialect {
         lines.push(
             "route-map arbiter-site permit 10\n match ip address prefix-list arbiter-site\nexit".to_owned(),
         );
-        let (definition, untag) = if self == Self::Frr { KEEP_LOCAL_PREFERENCE } else { ("", "") };
-        lines.push(format!(
-        "{definition}route-map arbiter-gateway permit 10\n match metric {}\n set local-preference {PREFERENCE_OF_GIVING_WAY}\n{untag}exit",
-        Bgp::MED_OF_LAST_RESORT
-    ));
-        lines.push(format!("route-map arbiter-gateway permit 20\n{untag}exit"));
-        lines.extend((self == Self::Frr).then(filter_of_neighbors));
-        for preference in BTreeSet::from_iter(preferences(router).into_values()) {
-            lines.push(format!(
-            "route-map arbiter-last-resort-{preference} permit 10\n set local-preference {preference}\n set weight 0\nexit"
-        ));
+        match self {
+            Self::Frr => lines.extend(route_maps_of_frr(router)),
+            Self::Cisco => lines.extend(route_maps_of_ios(router)),
         }
         lines
     }
 
-    fn static_routes(self, tunnel: &Tunnel) -> impl Iterator<Item = String> {
-        last_resorts(tunnel).map(move |(route, _)| {
-            let (network, distance) = (route.network, (DISTANCES.0 + route.rank).min(DISTANCES.1));
-            match self {
-                Self::Frr => format!("ip route {network} {} {distance}", tunnel.gateway.inside.address),
-                Self::Cisco => format!(
-                    "ip route {} {} Tunnel{} {distance}",
-                    network.address,
-                    network.mask(),
-                    tunnel.if_id
-                ),
+    fn static_routes(self, tunnel: &Tunnel) -> Vec<String> {
+        match self {
+            Self::Frr => last_resorts(tunnel).map(|(route, _)| static_route_of_frr(tunnel, route)).collect(),
+            Self::Cisco => {
+                ios_last_resorts::of(tunnel).map(|(route, _)| static_route_of_ios(tunnel, route)).collect()
             }
-        })
+        }
     }
 
     fn sessions(self, router: &Router<'_>) -> Vec<String> {
@@ -164,20 +149,23 @@ impl Dialect {
 
     /// The last resorts, and the networks of the site.
     fn own_routes(self, router: &Router<'_>) -> Vec<String> {
-        let network = |network: Ipv4Net| match self {
-            Self::Frr => format!("  network {network}"),
-            Self::Cisco => format!("  network {} mask {}", network.address, network.mask()),
-        };
-
-        let last_resorts = preferences(router).into_iter();
-        let mut lines: Vec<String> = last_resorts
-            .map(|(to, preference)| format!("{} route-map arbiter-last-resort-{preference}", network(to)))
-            .collect();
+        let mut lines = Vec::new();
         match self {
-            Self::Frr => lines.extend(
-                ["connected", "ospf"].map(|source| format!("  redistribute {source} route-map arbiter-site")),
-            ),
-            Self::Cisco => lines.extend(router.site().into_iter().map(network)),
+            Self::Frr => {
+                for (network, preference) in preferences(router) {
+                    lines.push(format!("  network {network} route-map arbiter-last-resort-{preference}"));
+                }
+                for source in ["connected", "ospf"] {
+                    lines.push(format!("  redistribute {source} route-map arbiter-site"));
+                }
+            }
+            Self::Cisco => {
+                lines.push(format!("  redistribute static route-map {INTO_BGP}"));
+                lines.push(NEEDS_ROUTE.to_owned());
+                for network in router.site() {
+                    lines.push(format!("  network {} mask {}", network.address, network.mask()));
+                }
+            }
         }
         lines
     }
@@ -192,9 +180,15 @@ impl Dialect {
             "prefix-list arbiter-site out",
             &limit,
         ];
-        of_gateway.extend((self == Self::Cisco).then_some("advertisement-interval 0"));
         let mut within_site = vec!["activate", "next-hop-self", "prefix-list arbiter-vpc out"];
-        within_site.extend((self == Self::Frr).then_some("route-map arbiter-neighbor in"));
+        match self {
+            Self::Frr => within_site.push("route-map arbiter-neighbor in"),
+            // Unless it is told to, IOS sends no community, and so no graceful shutdown.
+            Self::Cisco => {
+                of_gateway.extend(["advertisement-interval 0", "send-community"]);
+                within_site.push("send-community");
+            }
+        }
 
         let gateways = router
             .sessions
@@ -206,6 +200,54 @@ impl Dialect {
         })
         .collect()
     }
+}
+
+fn distance(route: Announcement) -> usize {
+    (DISTANCES.0 + route.rank).min(DISTANCES.1)
+}
+
+fn static_route_of_frr(tunnel: &Tunnel, route: Announcement) -> String {
+    format!("ip route {} {} {}", route.network, tunnel.gateway.inside.address, distance(route))
+}
+
+fn static_route_of_ios(tunnel: &Tunnel, route: Announcement) -> String {
+    let network = format!("{} {}", route.network.address, route.network.mask());
+    format!("ip route {network} Tunnel{} {} tag {}", tunnel.if_id, distance(route), tag(route))
+}
+
+/// FRR would rank the routes of a drained gateway behind the last resorts, also if it is the only one left. Here the MED is enough, so the
+/// route map removes the community.
+fn route_maps_of_frr(router: &Router<'_>) -> Vec<String> {
+    let of_gateway = format!(
+        "\
+bgp community-list standard arbiter-drained permit graceful-shutdown
+route-map arbiter-gateway permit 10
+ match metric {}
+ set local-preference {PREFERENCE_OF_GIVING_WAY}
+ set comm-list arbiter-drained delete
+exit
+route-map arbiter-gateway permit 20
+ set comm-list arbiter-drained delete
+exit",
+        Bgp::MED_OF_LAST_RESORT
+    );
+
+    let mut lines = vec![of_gateway, filter_of_neighbors()];
+    for preference in BTreeSet::from_iter(preferences(router).into_values()) {
+        lines.push(format!(
+            "route-map arbiter-last-resort-{preference} permit 10\n set local-preference {preference}\n set weight 0\nexit"
+        ));
+    }
+    lines
+}
+
+/// A route with which a gateway gives way is rejected. With any local preference, it would displace the last resort to which it gives way.
+fn route_maps_of_ios(router: &Router<'_>) -> Vec<String> {
+    let of_gateway = format!(
+        "route-map arbiter-gateway deny 10\n match metric {}\nexit\nroute-map arbiter-gateway permit 20\nexit",
+        Bgp::MED_OF_LAST_RESORT
+    );
+    [vec![of_gateway], ios_last_resorts::route_maps(router)].concat()
 }
 
 fn filter_of_neighbors() -> String {

@@ -6,6 +6,7 @@
 
 mod bird;
 mod commands;
+mod ios_last_resorts;
 
 pub(super) use bird::protocols as bird_protocols;
 pub(super) use commands::{cisco, frr};
