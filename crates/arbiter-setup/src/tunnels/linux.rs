@@ -14,6 +14,9 @@ const METRIC_WITHOUT_ADDRESS: u32 = METRIC + 1_000;
 /// The same for the routes that refuse packets. Routing programs such as FRR take this metric for the worst one.
 const METRIC_REFUSED: u32 = 0xff00_2000;
 
+/// The beginning of a unit's line that adds such a route.
+pub(super) const REFUSAL: &str = "ExecStart=ip route replace unreachable";
+
 /// This comes on top at a peer with BGP. FRR takes the highest byte for a distance, and would prefer these routes to those of BGP.
 const BEHIND_BGP: u32 = 250 << 24;
 
@@ -120,9 +123,7 @@ ExecStart=-ip rule add pref {SPARE_RULE} lookup {STRONGSWAN} protocol kernel
 
 fn unit(host: &Host<'_>, description: &str, start: &str, stop: &str) -> String {
     let (interface, metric) = (host.interface(), METRIC_REFUSED + host.tunnel.if_id);
-    let refuse = |network: Ipv4Net| {
-        format!("ExecStart=ip route replace unreachable {network} metric {metric} proto kernel\n")
-    };
+    let refuse = |network: Ipv4Net| format!("{REFUSAL} {network} metric {metric} proto kernel\n");
     let refused: String = std::iter::once(host.own.inside.network())
         .chain(host.other.networks.iter().copied())
         .map(refuse)

@@ -2,7 +2,8 @@
 //! its peer.
 //!
 //! [`render`] returns texts and has no side effects. `arbiterctl tunnels render` writes them to files. The types of
-//! `arbiter-config` guarantee that no value can change the structure of a file.
+//! `arbiter-config` guarantee that no value can change the structure of a file. [`preflight`] reads this host, and finds what older
+//! files and instructions have left there.
 
 mod announcement;
 mod bfd;
@@ -12,13 +13,19 @@ mod cisco;
 mod conntrack;
 mod file;
 mod install;
+mod leaks;
 mod link;
 mod linux;
 mod nftables;
 mod secret;
+mod socket_group;
 mod swanctl;
 mod tunnel;
 mod watch;
+
+use arbiter_core::health::Alarm;
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::Policy;
 
 pub use arbiter_config::{IkeId, Ipv4Net, TunnelName};
 pub use file::{LEGACY_WARNING, MARK, RenderedFile};
@@ -57,4 +64,12 @@ pub fn render_routing(tunnel: &Tunnel, all: &[Tunnel], end: End) -> Vec<Rendered
         End::StrongSwan => bird::files(&own).into_iter().chain(with_bgp.iter().map(bgp::frr)).collect(),
         End::Cisco => with_bgp.iter().map(bgp::cisco).collect(),
     }
+}
+
+/// The alarms about the tunnels of this host, which is that of the node `me`.
+pub fn preflight(me: NodeId, policy: &Policy) -> Vec<Alarm> {
+    let Some(gateway) = policy.gateway_of_node(me) else { return Vec::new() };
+    let node = policy.node_name(me);
+
+    [leaks::alarms(&node, gateway, policy), socket_group::alarms(&node)].concat()
 }
