@@ -17,6 +17,7 @@ import used_account
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.iam.models import iam_backends
 from moto.ssm.models import ssm_backends
+from security_groups import admitted
 from simulated_ec2 import OTHER_REGION, REGION
 from stack_resources import client
 
@@ -143,6 +144,10 @@ class InAccount(unittest.TestCase):
         [group] = self.ec2.describe_security_groups(Filters=[*GROUP, {"Name": "vpc-id", "Values": [self.vpc["Vpc"]]}])["SecurityGroups"]
         return group
 
+    def claim(self, tables: list[str]):
+        """As the nodes do when the cluster first acts."""
+        self.ec2.create_tags(Resources=tables, Tags=[{"Key": "route-arbiter-owner", "Value": "a claim"}])
+
     def witness(self) -> dict:
         [found] = self.ec2.describe_instances(Filters=[{"Name": "tag:Name", "Values": ["vpn witness"]}])["Reservations"]
         return found["Instances"][0]
@@ -158,12 +163,15 @@ class Quick(WithGateways):
     def test_the_plan_is_applied_and_the_undo_leaves_the_account_as_before(self):
         self.ec2.create_tags(Resources=[self.tables[0]], Tags=[{"Key": "route-arbiter", "Value": "vpn"}])
         before = self.contents()
+        self.front.lag = list(used_account.LAG_OF_IAM)
 
         self.assertIn("log in with the key pair anna's key: ssh admin@172.16.3.5", self.script())
-        opened = {network["CidrIp"] for rule in self.group()["IpPermissions"] for network in rule["IpRanges"]}
+        self.assertEqual(admitted(self.ec2, self.interfaces[0], "udp", 4789), {"172.16.1.100/32", "172.16.2.100/32"})
+        opened = admitted(self.ec2, self.interfaces[0], "tcp", 7400) - {self.group()["GroupId"]}
         self.assertEqual(opened, {"10.10.0.0/16", "172.16.0.0/16", used_account.SECOND_BLOCK})
         self.assertNotIn("-1", [rule["IpProtocol"] for rule in self.group()["IpPermissionsEgress"]])
 
+        self.claim(self.tables)
         self.script("undo")
         self.assertEqual(self.contents(), before)
 
@@ -217,6 +225,19 @@ class Refusals(WithGateways):
     def test_a_policy_of_the_same_name_is_not_overwritten(self):
         self.iam.put_role_policy(RoleName="gateway", PolicyName=self.policy_name, PolicyDocument=json.dumps(OTHER_POLICY))
         self.refuses("another policy with the name")
+
+    def test_a_route_table_needs_room_for_the_claim_too(self):
+        self.ec2.create_tags(Resources=[self.tables[1]], Tags=[{"Key": f"key-{it}", "Value": ""} for it in range(49)])
+        self.refuses("has 49 tags, needs 2 more")
+
+    def test_a_rule_of_the_user_that_opens_the_link_is_named(self):
+        harmless = {"IpProtocol": "udp", "FromPort": 500, "ToPort": 4500, "CidrIp": "192.0.2.0/24"}
+        self.ec2.authorize_security_group_ingress(GroupId=self.own_group, **harmless)
+        self.ec2.authorize_security_group_ingress(GroupId=self.own_group, IpProtocol="-1", CidrIp="172.16.2.100/32")
+        self.ec2.authorize_security_group_ingress(GroupId=self.own_group, IpProtocol="-1", CidrIp="172.16.0.0/16")
+
+        named = re.findall(r"of (\S+) admits UDP 4789 from (\S+),", self.script("plan"))
+        self.assertEqual(named, [("gateway-1", "172.16.0.0/16"), ("gateway-2", "172.16.0.0/16")])
 
     def test_plan_only_lists(self):
         self.assertIn(f"the security group route-arbiter-vpn on {self.interfaces[0]} of gateway-1", self.script("plan"))
@@ -347,6 +368,15 @@ class Undo(WithGateways):
         self.refuses("or an edited one")
         self.refuses("was edited", "lambda.amazonaws.com may assume", "tcp,7480-7490", command="undo")
 
+    def test_the_claim_of_a_cluster_that_has_since_got_a_table_stays(self):
+        self.script()
+        self.claim(self.tables)
+        self.ec2.create_tags(Resources=[self.tables[1]], Tags=[{"Key": "route-arbiter", "Value": "shop"}])
+
+        self.script("undo")
+        claims = self.ec2.describe_tags(Filters=[{"Name": "key", "Values": ["route-arbiter-owner"]}])["Tags"]
+        self.assertEqual([tag["ResourceId"] for tag in claims if tag["ResourceId"] in self.tables], self.tables[1:])
+
     def test_a_copy_of_the_witness_is_not_terminated(self):
         self.script()
         copy = self.launch("bastion", self.new_interface("WitnessSubnet", "172.16.3.77", self.own_group))
@@ -471,6 +501,7 @@ class Terraform(InAccount):
         self.assertEqual(self.planned(), {"aws_network_interface", "aws_route_table"})
 
         self.follow_the_warning(said)
+        self.claim(self.tables)
         self.assertEqual(self.planned(), set())
 
     def test_terraform_makes_what_the_script_would(self):

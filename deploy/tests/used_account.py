@@ -22,6 +22,10 @@ READS = ("Describe", "Get", "List", "Simulate")
 # Amazon Linux has the SSM Agent, and Debian does not.
 AMAZON_LINUX = "ami-0000a12023"
 
+# EC2's two answers while it learns of an instance profile, and then of its role.
+LAG_OF_IAM = ("Value (a) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance Profile name",
+              'IAM Instance Profile "a" has no associated IAM Roles')
+
 DECISION = "<member><EvalActionName>{}</EvalActionName><EvalDecision>{}</EvalDecision></member>"
 
 
@@ -45,6 +49,8 @@ class Front:
         # The ids of the instances that Systems Manager knows from the start.
         self.managed = set()
         self.changes = []
+        # What EC2 still says about each new instance profile, in this order, until IAM's changes have reached it.
+        self.lag = []
 
     def __call__(self, environ, start_response):
         body = Request(environ).get_data()
@@ -68,6 +74,9 @@ class Front:
             return None
         if form.get("DryRun") == "true":
             return refusal("DryRunOperation", "Request would have succeeded, but DryRun flag is set")
+
+        if action in ("RunInstances", "AssociateIamInstanceProfile") and self.lag:
+            return refusal("InvalidParameterValue", self.lag.pop(0))
 
         self.changes.append(action)
         if action in self.failing:

@@ -27,6 +27,7 @@ show_plan() {
     require_no_problem
     each try "$additions$changes"
     require_no_problem
+    warn_of_open_link
 
     if [ -z "$additions$changes" ]; then
         echo "AWS has all that the cluster $cluster needs."

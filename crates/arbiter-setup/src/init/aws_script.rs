@@ -99,6 +99,7 @@ first_gateway={first_gateway}
 first_interface={first_interface}
 tagged={tagged}
 between_nodes={between_nodes}
+between_gateways={between_gateways}
 for_operators={for_operators}
 
 # Other instances with the same role get these permissions, too.
@@ -114,7 +115,8 @@ policy={document}
         reuse = words(named_interfaces(policy, nodes)),
         first_interface = quoted(first_interface),
         tagged = words(tagged(policy)),
-        between_nodes = words(grpc().chain(link).chain([rule("icmp", -1)])),
+        between_nodes = words(grpc().chain([rule("icmp", -1)])),
+        between_gateways = words(link),
         for_operators = words(grpc().chain(pages)),
         document = quoted(permissions(policy)?.trim_end()),
         steps = steps(),

@@ -34,7 +34,9 @@ patiently() (
     for _ in 1 2 3 4 5 6 7 8 9 10; do
         { said=$("$@" 2>&1 >&3) && return; } 3>&1
         case $said in
-            *.NotFound\)* | *.InUse\)* | *\(DependencyViolation\)* | *\(NoSuchEntity\)* | *'Invalid IAM Instance Profile'*) sleep 3 ;;
+            *.NotFound\)* | *.InUse\)* | *\(DependencyViolation\)* | *\(NoSuchEntity\)*) sleep 3 ;;
+            # EC2 learns of an instance profile first, and of its role later.
+            *'Invalid IAM Instance Profile'* | *'has no associated IAM Roles'*) sleep 3 ;;
             *) break ;;
         esac
     done

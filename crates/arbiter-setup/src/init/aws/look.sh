@@ -58,6 +58,11 @@ wanted_rules() {
     for port in $between_nodes; do
         printf '%s\n' "ingress,$port,nodes" "egress,$port,nodes"
     done
+    for port in $between_gateways; do
+        for gateway in $gateways; do
+            printf '%s\n' "ingress,$port,${gateway#*=}/32" "egress,$port,${gateway#*=}/32"
+        done
+    done
     for operator in $operators; do
         [ "$operator" != vpc ] || operator=$networks
         for network in $operator; do
@@ -66,6 +71,31 @@ wanted_rules() {
             done
         done
     done
+}
+
+# The link for detours has no authentication. The rule with which a gateway forwards the VPC's packets often covers its port, too.
+# This script takes nothing away, so it only names such rules.
+warn_of_open_link() {
+    for port in $between_gateways; do
+        for gateway in $gateways; do
+            groups=$(interface_at "${gateway#*=}" "[join(',',Groups[].GroupId)]")
+            each warn_of_rule "$(rules_admitting "${port%,*}" "${port#*,}" "$groups" | sed "s/^/${gateway%=*} ${port#*,} /")"
+        done
+    done
+}
+
+# rules_admitting PROTOCOL PORT GROUPS: the group, the id and the source of each rule that admits it from a network or a prefix list.
+rules_admitting() {
+    covers="IpProtocol=='-1' || (IpProtocol=='$1' && FromPort<=\`$2\` && ToPort>=\`$2\`)"
+    aws ec2 describe-security-group-rules --filters "Name=group-id,Values=$3" \
+        --query "SecurityGroupRules[?!IsEgress && ($covers)].[GroupId,SecurityGroupRuleId,not_null(CidrIpv4,PrefixListId)]" |
+        awk '$3 != "None"'
+}
+
+# warn_of_rule NODE PORT GROUP RULE SOURCE
+warn_of_rule() {
+    echo " $gateways " | grep -qF "=${5%/32} " ||
+        warn "the rule $4 in $3 of $1 admits UDP $2 from $5, and only the gateways need it. Replace it by rules that leave out this port"
 }
 
 # look_at_node NODE ADDRESS
@@ -213,8 +243,16 @@ look_at_policy() {
     "$2" policy "$1"
 }
 
+# require_room RESOURCE KEYS
+require_room() {
+    needed=1
+    [ "${1%%-*}" != rtb ] || echo "$2" | grep -qxF route-arbiter-owner || needed=2
+    used=$(echo "$2" | wc -l)
+    [ $((used + needed)) -le 50 ] || problem "$1 has $used tags, needs $needed more, and may have only 50. Remove $((used + needed - 50))"
+}
+
 # The policy allows changes only to what has this tag. With another value, it belongs to another cluster.
-# EC2 allows 50 tags on a resource, besides its own.
+# EC2 allows 50 tags on a resource, besides its own. On a route table, the nodes add one that names the owner of its routes.
 look_at_tags() {
     # shellcheck disable=SC2086 # one word for each resource
     found=$(printf '%s\n' $to_tag | xargs -n 200 | tr ' ' , |
@@ -227,7 +265,7 @@ look_at_tags() {
         case $owner in
             '')
                 missing="$missing $resource"
-                [ "$(echo "$own_tags" | wc -l)" -lt 50 ] || problem "$resource has 50 tags, and may have no more. Remove one"
+                require_room "$resource" "$(echo "$own_tags" | cut -f 2)"
                 ;;
             "route-arbiter=$cluster") tagged_before=$resource ;;
             *) problem "$resource has the tag $owner of another cluster. If that cluster is gone, remove the tag" ;;

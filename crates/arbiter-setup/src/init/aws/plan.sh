@@ -62,7 +62,7 @@ warn_of_owners() {
 warning: if Terraform manages the nodes or the route tables, its next run removes the group and the tags. That ends failover. Add:
   to each aws_instance         lifecycle { ignore_changes = [vpc_security_group_ids, iam_instance_profile] }
   to each network interface    lifecycle { ignore_changes = [security_groups] }
-  to the provider              ignore_tags { keys = ["route-arbiter"] }
+  to the provider              ignore_tags { keys = ["route-arbiter", "route-arbiter-owner"] }
   Instead of ignoring the groups, you can add $name to their list. Do that in a CloudFormation template, too.
   A role with \`inline_policy\` or aws_iam_role_policies_exclusive must name the policy $(policy_name).
 WARNING

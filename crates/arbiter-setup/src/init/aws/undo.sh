@@ -19,6 +19,7 @@ undo() {
     trap 'exit 1' HUP INT TERM
     echo "Removing from $vpc:"
     each undo_change "$(grep -Ev '^(vpc|witness|allocated|written|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
+    [ -z "$(recorded policy)$(recorded tags)" ] || remove_claims
     trap - EXIT
 
     [ -z "$kept" ] || printf '%s\n%s' "These were not removed, for lack of the tag route-arbiter-made:" "$kept"
@@ -45,6 +46,20 @@ undo_tags() {
     still=$(aws ec2 describe-tags --filters Name=key,Values=route-arbiter "Name=value,Values=$cluster" --query 'Tags[].ResourceId')
     for resource in $still; do
         ! has "$resource" "$@" || aws ec2 delete-tags --tags "Key=route-arbiter,Value=$cluster" --resources "$resource"
+    done
+}
+
+# The nodes have written this tag with the permissions that are gone now. On a table that another cluster has since got, it is that one's.
+remove_claims() {
+    claimed=$(aws ec2 describe-tags --filters Name=key,Values=route-arbiter-owner --query 'Tags[].ResourceId')
+    taken=$(aws ec2 describe-tags --filters Name=key,Values=route-arbiter --query "Tags[?Value!='$cluster'].ResourceId")
+
+    for table in $claimed; do
+        # shellcheck disable=SC2046,SC2086 # one word for each id
+        if has "$table" $tagged $(recorded tags) && ! has "$table" $taken; then
+            echo "  the tag route-arbiter-owner on $table"
+            aws ec2 delete-tags --tags Key=route-arbiter-owner --resources "$table"
+        fi
     done
 }
 
