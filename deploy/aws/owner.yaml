@@ -63,6 +63,14 @@ Resources:
                   - ec2:StartInstances
                 Resource: "*"
                 Condition: {StringEquals: {"aws:ResourceTag/route-arbiter": !Ref Cluster}}
+              - Sid: ClaimRoutes
+                Effect: Allow
+                Action: ["ec2:CreateTags"]
+                Resource: "*"
+                Condition:
+                  ForAllValues:StringEquals: {"aws:TagKeys": [route-arbiter-owner]}
+                  "Null": {"aws:TagKeys": "false"}
+                  StringEquals: {"aws:ResourceTag/route-arbiter": !Ref Cluster}
 
 Outputs:
   OwnerRole:

@@ -285,7 +285,7 @@ class TwoAccounts(unittest.TestCase):
     def test_the_nodes_may_assume_the_role(self):
         wanted = programs.iam_policy(f"--cluster vpn --role {OWNER_ROLE}")
         self.assertEqual(node_policy(GOOD | OWNED), wanted)
-        self.assertEqual(self.local("permissions.tf", "other_accounts", owner_role=OWNER_ROLE)["Statement"], wanted["Statement"][2:])
+        self.assertEqual(self.local("permissions.tf", "other_accounts", owner_role=OWNER_ROLE)["Statement"], wanted["Statement"][3:])
 
     def test_the_template_of_the_owner(self):
         for external_id, option in [("", ""), ("x-1", "--external-id x-1")]:
