@@ -41,7 +41,7 @@ done
 staying=$(other_data | paste -sd ' ')
 [ -z "$staying" ] || echo "route-arbiter: the data directory $staying stays. Delete it if no other node uses it"
 if [ -d /etc/arbiter ]; then
-    (cd /etc/arbiter && rm -f cluster.toml cluster.toml.previous node.env ./*.crt* ./*.key* ./*.psk*)
+    (cd /etc/arbiter && rm -f cluster.toml cluster.toml.previous cluster.toml.applied cluster.toml.kept-* node.env ./*.crt* ./*.key* ./*.psk*)
     rmdir /etc/arbiter 2>/dev/null || echo "route-arbiter: these files stay: $(find /etc/arbiter -type f | paste -sd ' ')"
 fi
 delete_user
