@@ -10,6 +10,7 @@ import tomllib
 from pathlib import Path
 from unittest import mock
 
+import programs as real_programs
 import simulated_ec2
 import simulated_ssm
 from arbiter_stack import cli, note, programs, stack
@@ -67,6 +68,8 @@ class Cluster:
     def run(self, program: str, *words: str, good: tuple = ()) -> str:
         if program == "tofu":
             return self.tofu(*words)
+        if words[:2] == ("pki", "show"):
+            return real_programs.run(" ".join([program, *words]), good=good)
         answer = {"aws": self.aws, "arbiterctl": self.arbiterctl}[program](*words)
         shows_life = "/renewing" in words[-1] and "Overwrite" in words[-1]
         is_preview = words[1].endswith("-change-set")

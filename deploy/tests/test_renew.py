@@ -1,6 +1,7 @@
 """`arbiter-stack renew` with the real template. `test_terraform.py` tries it with the module, and `production.py` with real nodes."""
 
 import contextlib
+import datetime
 import io
 import itertools
 import tempfile
@@ -13,12 +14,24 @@ import template
 from arbiter_stack import note
 from arbiter_stack.programs import Stop, run
 from arbiter_stack.stack import Stack
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 from moto.ec2.exceptions import EC2ClientError
 from simulated_cluster import BAD_IMAGE, BAD_SUM, Cluster, Killed
 from test_template import GOOD
 
 OLD, NEW = "ami-12345678", "ami-87654321"
 ORDER = ["witness", "gateway-2", "gateway-1"]
+
+
+def certificate(days_left: int) -> str:
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name.from_rfc4514_string("CN=boot")
+    end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days_left)
+
+    unsigned = x509.CertificateBuilder(name, name, key.public_key(), 1).not_valid_before(end - datetime.timedelta(days=397))
+    return unsigned.not_valid_after(end).sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()
 
 
 class Renew(unittest.TestCase):
@@ -158,6 +171,16 @@ class Renew(unittest.TestCase):
         self.aws.resources.ssm.put_parameter(Name=f"/route-arbiter/{self.name}/bgp.psk", Type="SecureString", Value="of the routers")
         self.renew()
         self.assert_at_rest([NEW] * 3)
+
+    def test_no_node_is_replaced_by_one_with_an_expired_certificate(self):
+        stored = {"Name": f"/route-arbiter/{self.name}/viewer-boot.crt", "Type": "SecureString", "Overwrite": True}
+        self.aws.resources.ssm.put_parameter(**stored, Value=certificate(days_left=-3))
+        self.stops("witness", "viewer/boot in SSM has expired")
+        self.assertEqual(self.cluster.terminated, [])
+
+        self.aws.resources.ssm.put_parameter(**stored, Value=certificate(days_left=3))
+        self.renew("witness")
+        self.assertEqual(self.cluster.terminated, ["witness"])
 
     def test_another_cluster_is_not_asked_for_permission(self):
         first = self.cluster

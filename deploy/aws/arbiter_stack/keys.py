@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import tempfile
 from pathlib import Path
@@ -56,6 +57,19 @@ def log_in(cluster: str, person: str, endpoint: str | None) -> None:
         except Stop as error:
             raise Stop(f"{error}\n  Run `arbiter-stack login {cluster}` on a host in the stack's OperatorNetwork") from error
     say(programs.run("arbiterctl", "access", "accept", *nodes, given=token).strip())
+
+
+def require_valid_viewer(cluster: str) -> None:
+    """With a CA, a first boot asks the other nodes with this certificate. It can expire long after `arbiterctl pki publish`."""
+    if not (found := parameter(f"/route-arbiter/{cluster}/viewer-boot.crt")):
+        return
+
+    with tempfile.TemporaryDirectory() as folder:
+        file = save(Path(folder, "viewer-boot.crt"), found["Value"])
+        shown = json.loads(programs.run("arbiterctl", "pki", "show", file, "-o", "json", good=(0, 3)))
+    if any(certificate["ended"] for certificate in shown["certificates"]):
+        steps = f"Issue it again, and run `arbiterctl pki publish {cluster}` and `arbiter-stack encrypt {cluster}`"
+        raise Stop(f"the certificate of viewer/boot in SSM has expired, and a new instance needs it. {steps}")
 
 
 def render_routers(cluster: str, out: str) -> None:

@@ -8,7 +8,7 @@ import secrets
 from pathlib import Path
 from typing import NoReturn
 
-from . import trial
+from . import keys, trial
 from .cluster import Lock, takes_part
 from .module import Module
 from .nodes import NODES
@@ -68,6 +68,9 @@ class Renewal:
     def all(self, named: list[str]) -> None:
         instances, cluster = {name: self.instance(name) for name in NODES}, status()
         due = set(named) or {name for name, it in self.nodes.items() if it.outdated or not instances[name]}
+        # A node that has no instance has nothing to lose.
+        if any(instances[name] for name in due):
+            keys.require_valid_viewer(self.owner.name)
         if any(instances[name] for name in due - {"witness"}):
             require_password_of_bgp(self.owner.name)
         if turn := self.left_over:
