@@ -41,14 +41,16 @@ pub(crate) async fn run(args: &PauseArgs, session: &mut Session<'_, '_>) -> Resu
             reply = again;
         }
     }
-    let view = view(args, index, reply, session.by());
+    let view = view(args, index, reply);
     session.show(&view)?;
     Ok(Exit::Ok)
 }
 
 /// Of two pauses the longer one applies. This describes it if it is not the pause of this command.
-fn longer(args: &PauseArgs, pause: &v1::Pause, by: &str) -> Option<String> {
-    let ours = pause.reason == args.reason && (pause.by == by || pause.left_ms == args.for_ms);
+fn longer(args: &PauseArgs, pause: &v1::Pause) -> Option<String> {
+    // The author is no clue: the cluster takes it from the certificate.
+    let ours =
+        pause.reason == args.reason && pause.left_ms.unwrap_or(u64::MAX) <= args.for_ms.unwrap_or(u64::MAX);
     let end =
         pause.left_ms.map_or_else(|| "without an end".to_owned(), |ms| format!("for {} more", HumanMs(ms)));
     (!ours).then(|| format!("a longer pause applies, {end}: {} (by {})", pause.reason, pause.by))
@@ -61,7 +63,7 @@ fn end(args: &PauseArgs) -> String {
     )
 }
 
-fn view(args: &PauseArgs, index: u64, reply: v1::OperateReply, by: &str) -> Written {
+fn view(args: &PauseArgs, index: u64, reply: v1::OperateReply) -> Written {
     let end = end(args);
     let mut says = vec![format!("paused {end} (log index {index}): {}", args.reason)];
     if reply.quiet {
@@ -70,7 +72,7 @@ fn view(args: &PauseArgs, index: u64, reply: v1::OperateReply, by: &str) -> Writ
         says.push("NOT quiet yet: calls from before the pause may still take effect".to_owned());
         says.push("`arbiterctl status` shows them as UNSETTLED; `pause --wait` waits for them".to_owned());
     }
-    says.extend(reply.pause.as_ref().and_then(|pause| longer(args, pause, by)));
+    says.extend(reply.pause.as_ref().and_then(|pause| longer(args, pause)));
     let start_to_come = Some(reply.start_to_come).filter(|gateway| !gateway.is_empty());
     if let Some(gateway) = &start_to_come {
         says.push(format!("{gateway} was stopped before the pause, and will still be started"));

@@ -23,9 +23,8 @@ impl AdminService {
         by: String,
     ) -> Result<(), Status> {
         let name = snapshot.state.policy.node_name(to);
-        if to != snapshot.me && !self.is_followed_by(to).await {
-            let says = format!("{name} does not answer the leader {}; nothing was changed", self.me);
-            return Err(Status::failed_precondition(says));
+        if let Some(why) = self.why_no_successor(snapshot, to).await {
+            return Err(Status::failed_precondition(format!("{why}; nothing was changed")));
         }
 
         let proposal = Proposal { wall_ms: snapshot.wall_ms, command: Command::HandOver { to, by } };
@@ -43,6 +42,18 @@ impl AdminService {
             }
             other => unavailable(other),
         })
+    }
+
+    /// Why the leadership can't go to this node.
+    pub(super) async fn why_no_successor(&self, snapshot: &Snapshot, node: NodeId) -> Option<String> {
+        let name = snapshot.state.policy.node_name(node);
+        if !snapshot.view.voters.contains(&node) {
+            return Some(format!("{name} is not a voter"));
+        }
+        if node != snapshot.me && !self.is_followed_by(node).await {
+            return Some(format!("{name} does not answer the leader {}", self.me));
+        }
+        None
     }
 
     /// Whether a node stores this leader's entries. A leader that has just been elected does not know that yet.

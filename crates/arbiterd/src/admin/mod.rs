@@ -1,5 +1,6 @@
 //! The gRPC service `Admin` for operators. Any node answers, and forwards the request to the leader if that is needed.
 
+mod author;
 mod doctor;
 mod drill;
 pub(crate) mod events;
@@ -15,18 +16,19 @@ mod next_failure;
 mod notify;
 pub(crate) mod operation;
 mod pauses;
+mod prepared;
 mod preview;
 mod reads;
 mod secrets;
 pub(crate) mod status;
 
 use crate::access::Access;
+use crate::admin::author::SignedPreview;
 use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
 use crate::admin::missing::LocalFeatures;
-use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
-use crate::compat;
+use crate::admin::operation::{NAME_LIMIT, Prepared};
 use crate::notify::Notifications;
 use crate::own_alarms::OwnAlarms;
 use crate::preflight::Preflight;
@@ -35,16 +37,14 @@ use arbiter_config::LocalConfig;
 use arbiter_control::{AskError, Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::ids::{LogIndex, NodeId};
-use arbiter_core::policy::Gateway;
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_server::Admin;
 use arbiter_proto::v1::operate_request::Operation as Wire;
-use arbiter_proto::v1::preview_request::Change;
 use arbiter_raft::{NotConfirmed, RaftNode, Standing};
 use arbiter_web::day::Diary;
 use std::sync::Arc;
 use std::time::Duration;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 /// How long a majority may take to confirm the leadership for a read: a few round trips.
 const CONFIRM_TIMEOUT: Duration = Duration::from_millis(800);
@@ -143,18 +143,6 @@ impl AdminService {
             snapshot = self.control.snapshot().await.map_err(unavailable)?;
         }
         Err(Status::unavailable("the control loop has not processed the newest log entries yet"))
-    }
-
-    /// Refuses to replace a gateway by an instance or interface that EC2 does not have: a typo would cost the gateway its routes.
-    async fn check_replacement(&self, operation: &Operation) -> Result<(), Status> {
-        let Operation::ReplaceGateway { gateway, instance, interface } = operation else { return Ok(()) };
-        let snapshot = self.control.snapshot().await.map_err(unavailable)?;
-        // If the policy does not have the gateway, `apply` refuses the operation with a better message.
-        let Some(present) = snapshot.state.policy.gateway(gateway) else { return Ok(()) };
-        let (instance, interface) = (instance.clone(), interface.clone());
-        let lacking = self.examination.lacks(&Gateway { instance, interface, ..present.clone() }).await;
-        lacking
-            .map_or(Ok(()), |what| Err(Status::failed_precondition(format!("{what}; nothing was changed"))))
     }
 
     /// Fails, and changes nothing, unless a majority confirms this leader. Without this check a command could stay in the
@@ -271,29 +259,17 @@ impl Admin for AdminService {
             return client.operate(message).await.map_err(forward::write_error);
         }
         let (id, by) = (request.request_id, request.by);
-        if id.is_empty() || id.len() > NAME_LIMIT || by.len() > NAME_LIMIT {
+        if id.is_empty() || id.len() > NAME_LIMIT {
             return Err(Status::invalid_argument(format!(
-                "`request_id` and `by` are required, and must not be longer than {NAME_LIMIT} bytes"
+                "`request_id` is required, and must not be longer than {NAME_LIMIT} bytes"
             )));
         }
-        self.access.require_not_revoked(&by)?;
+        self.check_author(&by)?;
         if member_change::is_change(request.operation.as_ref()) {
             self.require_majority().await?;
             return self.change_members(request.operation, by).await;
         }
-        let terms = operation::terms(request.operation.as_ref());
-        let operation = match request.operation {
-            policy @ Some(Wire::ApplyPolicy(_)) => self.changes.run(|| operation::read(policy)).await??,
-            other => operation::read(other)?,
-        };
-        self.require_majority().await?;
-        let state = Arc::clone(&self.raft.state().borrow());
-        let operation = operation::fitted_to(operation, &state);
-        let operation = compat::for_rules(operation, state.rules_version)?;
-        operation::check_cluster_name(&operation, self.raft.cluster_name())?;
-        let (operation, _) = self.own_alarms.tables.complete(operation, &state).await;
-        self.check_replacement(&operation).await?;
-        operation::check_ids(&operation, terms.as_ref(), &state, self.examination.ec2().as_deref()).await?;
+        let Prepared { operation, terms, state, .. } = self.prepare(request.operation, &self.changes).await?;
         // A request that is repeated has been judged already.
         let is_judged = terms.is_some() || arbiter_maintenance::is_judged(&operation);
         let operation = if is_judged && !state.requests.contains(&id) {
@@ -352,36 +328,10 @@ impl Admin for AdminService {
         &self,
         request: Request<v1::PreviewRequest>,
     ) -> Result<Response<v1::PreviewReply>, Status> {
-        let request = from_person(request, |it| it.asking)?;
-        let asking = v1::Asking { stale: false, ..request.asking.unwrap_or_default() };
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::PreviewRequest { asking: forwarded(request.asking), ..request };
-            let previewed = self.peers.patient_client(leader)?.preview(message).await;
-            return previewed.map_err(|error| match error.code() {
-                // An older leader does not know the call: it is there, and says its version.
-                Code::NotFound
-                | Code::InvalidArgument
-                | Code::FailedPrecondition
-                | Code::ResourceExhausted
-                | Code::Unimplemented => error,
-                _ => Status::unavailable(forward::leader_error(&error)),
-            });
-        }
-        self.require_majority().await?;
-        if let Some(Change::Operate(v1::OperateRequest {
-            operation: Some(replaced @ Wire::ReplaceGateway(_)),
-            ..
-        })) = &request.change
-        {
-            self.check_replacement(&operation::read(Some(replaced.clone()))?).await?;
-        }
-        let (snapshot, answered) = self.snapshot(&asking, None).await?;
-        let (tables, ec2) = (&self.own_alarms.tables, self.examination.ec2());
-        let channels = &self.notifications.channels;
-        let reply =
-            preview::reply(snapshot, &self.raft, request.change, &self.previews, tables, ec2, channels)
-                .await?;
-        Ok(Response::new(v1::PreviewReply { answered: Some(answered), ..reply }))
+        let SignedPreview { request, caution } = SignedPreview::of(request)?;
+        let mut reply = self.preview_on_leader(request).await?;
+        reply.cautions.extend(caution);
+        Ok(Response::new(reply))
     }
 
     async fn get_policy(
@@ -448,15 +398,12 @@ impl Admin for AdminService {
         let by = author_name(&request, |it| &it.by);
         let request = v1::HandOverRequest { by, ..from_person(request, |it| it.asking)? };
         let asking = v1::Asking { stale: false, ..request.asking.unwrap_or_default() };
-        if request.by.len() > NAME_LIMIT {
-            return Err(Status::invalid_argument(format!("`by` must not be longer than {NAME_LIMIT} bytes")));
-        }
         if let Some(leader) = self.other_leader(&asking) {
             let message = v1::HandOverRequest { asking: forwarded(request.asking), ..request };
             return self.peers.client(leader)?.hand_over(message).await.map_err(forward::write_error);
         }
         self.require_majority().await?;
-        self.access.require_not_revoked(&request.by)?;
+        self.check_author(&request.by)?;
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
         let policy = &snapshot.state.policy;
         let to = member_change::node_of(policy, &request.to)?;

@@ -14,6 +14,7 @@ use arbiter_maintenance::replacement::with_successors;
 use arbiter_notify::channel::Channels;
 use arbiter_proto::v1;
 use std::path::Path;
+use std::sync::Arc;
 use tonic::Status;
 
 /// The longest request id or name, in bytes.
@@ -27,6 +28,17 @@ const NAMES_SHOWN: usize = 12;
 
 /// The longest error message, in bytes. gRPC sends it escaped in a header, and clients accept 16 KiB of headers.
 const MESSAGE_LIMIT: usize = 4_000;
+
+/// An operation that is read, completed and checked.
+pub(super) struct Prepared {
+    pub operation: Operation,
+    /// How it is applied, if it is a policy.
+    pub terms: Option<Terms>,
+    /// What its author should know of the tables that it selects.
+    pub cautions: Vec<String>,
+    /// The state against which it was checked.
+    pub state: Arc<ClusterState>,
+}
 
 /// Converts an operation to the type of the core.
 pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<Operation, Status> {

@@ -1,10 +1,9 @@
 //! The preview of a change: what it would do.
 
+use super::author::author_in;
 use super::events::{action_subject, action_text};
-use super::long_work::LongWork;
-use super::{member_change, operation};
-use crate::compat;
-use crate::selected_tables::SelectedTables;
+use super::operation::Prepared;
+use super::{AdminService, forward, forwarded, member_change, operation};
 use crate::unmanaged_routes;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Applied, Operation};
@@ -14,71 +13,117 @@ use arbiter_core::policy::Policy;
 use arbiter_core::return_path::Asymmetry;
 use arbiter_core::time::HumanMs;
 use arbiter_core::words::name_list;
-use arbiter_ec2::Ec2;
-use arbiter_notify::channel::Channels;
 use arbiter_proto::v1;
 use arbiter_proto::v1::preview_request::Change;
-use arbiter_raft::RaftNode;
 use member_change::node_of;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tonic::Status;
+use tonic::{Code, Status};
 
 /// So many routes are named in a caution; the rest is counted.
 const ROUTES_NAMED: usize = 3;
 
-/// The preview of one change. The caller adds which node answers.
-pub(super) async fn reply(
-    snapshot: Snapshot,
-    raft: &RaftNode,
-    change: Option<Change>,
-    work: &LongWork,
-    tables: &SelectedTables,
-    ec2: Option<Arc<Ec2>>,
-    channels: &Channels,
-) -> Result<v1::PreviewReply, Status> {
-    match change {
-        Some(Change::HandOver(request)) => hand_over(&snapshot, &request.to),
-        Some(Change::RevokeNode(name)) => {
-            let revocation = member_change::preview_revocation(&snapshot, raft, &name)?;
-            let mut reply = reply_of(&snapshot.state.policy, revocation.preview);
-            reply.cautions.extend(revocation.caution);
-            Ok(reply)
+impl AdminService {
+    pub(super) async fn preview_on_leader(
+        &self,
+        request: v1::PreviewRequest,
+    ) -> Result<v1::PreviewReply, Status> {
+        let asking = v1::Asking { stale: false, ..request.asking.unwrap_or_default() };
+        if let Some(leader) = self.other_leader(&asking) {
+            let message = v1::PreviewRequest { asking: forwarded(request.asking), ..request };
+            let previewed = self.peers.patient_client(leader)?.preview(message).await;
+            return previewed.map(tonic::Response::into_inner).map_err(error_of_leader);
         }
-        Some(Change::Operate(request)) if member_change::is_change(request.operation.as_ref()) => {
-            member_change::preview(&snapshot, raft, request.operation)
-        }
-        Some(Change::Operate(request)) => {
-            let terms = operation::terms(request.operation.as_ref());
-            let operation = work.run(move || operation::read(request.operation)).await??;
-            let operation = operation::fitted_to(operation, &snapshot.state);
-            let operation = compat::for_rules(operation, snapshot.state.rules_version)?;
-            operation::check_cluster_name(&operation, raft.cluster_name())?;
-            operation::check_ids(&operation, terms.as_ref(), &snapshot.state, ec2.as_deref()).await?;
-            if let Err(refusal) = operation::judged(&snapshot, operation.clone(), terms, channels) {
-                return Ok(v1::PreviewReply { refusal: refusal.to_string(), ..v1::PreviewReply::default() });
+        self.require_majority().await?;
+        self.check_author(author_in(&request))?;
+
+        let (snapshot, answered) = self.snapshot(&asking, None).await?;
+        let reply = match request.change {
+            Some(Change::HandOver(request)) => self.preview_hand_over(&snapshot, &request.to).await?,
+            Some(Change::RevokeNode(name)) => {
+                let revocation = member_change::preview_revocation(&snapshot, &self.raft, &name)?;
+                let mut reply = reply_of(&snapshot.state.policy, revocation.preview);
+                reply.cautions.extend(revocation.caution);
+                reply
             }
-            let costs = match &operation {
-                Operation::Drill { route } => {
-                    arbiter_maintenance::drill::costs(&snapshot.state.policy, route)
-                }
-                _ => Vec::new(),
-            };
-            let (operation, of_tables) = tables.complete(operation, &snapshot.state).await;
-            let (policy, asked) = (Arc::clone(&snapshot.state.policy), operation.clone());
-            // With a thousand routes this takes as long as some tens of plans.
-            let previewed =
-                work.run(move || reply_of(&snapshot.state.policy, snapshot.preview(&request.by, operation)));
-            let mut reply = previewed.await?;
-            reply.cautions.extend(of_tables);
-            reply.cautions.extend(costs.into_iter().filter(|_| reply.accepted));
-            if let Some(ec2) = ec2.filter(|_| reply.accepted) {
-                reply.cautions.extend(unmanaged_routes::caution(&ec2, &policy, &asked).await);
+            Some(Change::Operate(request)) if member_change::is_change(request.operation.as_ref()) => {
+                member_change::preview(&snapshot, &self.raft, request.operation)?
             }
-            Ok(reply)
-        }
-        None => Err(Status::invalid_argument("no change, or one that this node's version does not support")),
+            Some(Change::Operate(request)) => self.preview_operation(snapshot, request).await?,
+            None => {
+                return Err(Status::invalid_argument(
+                    "no change, or one that this node's version does not support",
+                ));
+            }
+        };
+        Ok(v1::PreviewReply { answered: Some(answered), ..reply })
     }
+
+    async fn preview_operation(
+        &self,
+        snapshot: Snapshot,
+        request: v1::OperateRequest,
+    ) -> Result<v1::PreviewReply, Status> {
+        let Prepared { operation: asked, terms, cautions, .. } =
+            self.prepare(request.operation, &self.previews).await?;
+        let operation = match operation::judged(&snapshot, asked.clone(), terms, &self.notifications.channels)
+        {
+            Ok(operation) => operation,
+            Err(refusal) => return Ok(refused(refusal.to_string())),
+        };
+
+        // With a thousand routes this takes as long as some tens of plans.
+        let policy = Arc::clone(&snapshot.state.policy);
+        let previewed = self
+            .previews
+            .run(move || reply_of(&snapshot.state.policy, snapshot.preview(&request.by, operation)));
+        let mut reply = previewed.await?;
+        reply.cautions.extend(cautions);
+        if !reply.accepted {
+            return Ok(reply);
+        }
+
+        if let Operation::Drill { route } = &asked {
+            reply.cautions.extend(arbiter_maintenance::drill::costs(&policy, route));
+        }
+        if let Some(ec2) = self.examination.ec2() {
+            reply.cautions.extend(unmanaged_routes::caution(&ec2, &policy, &asked).await);
+        }
+        Ok(reply)
+    }
+
+    async fn preview_hand_over(&self, snapshot: &Snapshot, name: &str) -> Result<v1::PreviewReply, Status> {
+        let node = node_of(&snapshot.state.policy, name)?;
+        if snapshot.view.leader == Some(node.id) {
+            let cautions = vec![format!("{name} is the leader already: this changes nothing")];
+            return Ok(v1::PreviewReply { accepted: true, cautions, ..v1::PreviewReply::default() });
+        }
+
+        Ok(match self.why_no_successor(snapshot, node.id).await {
+            Some(refusal) => refused(refusal),
+            None => {
+                let cautions = cautions(snapshot, node.id, name);
+                v1::PreviewReply { accepted: true, cautions, ..v1::PreviewReply::default() }
+            }
+        })
+    }
+}
+
+fn error_of_leader(error: Status) -> Status {
+    match error.code() {
+        // An older leader does not know the call: it is there, and says its version.
+        Code::NotFound
+        | Code::InvalidArgument
+        | Code::FailedPrecondition
+        | Code::PermissionDenied
+        | Code::ResourceExhausted
+        | Code::Unimplemented => error,
+        _ => Status::unavailable(forward::leader_error(&error)),
+    }
+}
+
+fn refused(refusal: String) -> v1::PreviewReply {
+    v1::PreviewReply { refusal, ..v1::PreviewReply::default() }
 }
 
 fn reply_of(policy: &Policy, preview: Preview) -> v1::PreviewReply {
@@ -132,21 +177,6 @@ fn say_asymmetries(asymmetric: &[Asymmetry]) -> impl Iterator<Item = String> {
 
 fn name(path: Option<PathId>) -> String {
     path.map(|path| path.0).unwrap_or_default()
-}
-
-fn hand_over(snapshot: &Snapshot, name: &str) -> Result<v1::PreviewReply, Status> {
-    let node = node_of(&snapshot.state.policy, name)?;
-    if snapshot.view.leader == Some(node.id) {
-        let cautions = vec![format!("{name} is the leader already: this changes nothing")];
-        return Ok(v1::PreviewReply { accepted: true, cautions, ..v1::PreviewReply::default() });
-    }
-    let refusal = match snapshot.view.voters.contains(&node.id) {
-        true => String::new(),
-        false => format!("{name} is not a voter"),
-    };
-    let accepted = refusal.is_empty();
-    let cautions = if accepted { cautions(snapshot, node.id, name) } else { Vec::new() };
-    Ok(v1::PreviewReply { accepted, refusal, cautions, ..v1::PreviewReply::default() })
 }
 
 /// Why the node may fail to become leader, or be a bad one.

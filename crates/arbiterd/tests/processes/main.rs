@@ -45,6 +45,8 @@ mod members;
 mod namespaced;
 #[cfg(test)]
 mod notifications;
+#[cfg(test)]
+mod one_admin;
 mod operating;
 #[cfg(test)]
 mod outages;
