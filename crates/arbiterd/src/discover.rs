@@ -2,7 +2,7 @@
 
 use crate::options::{DiscoverOptions, InitOptions, SearchOptions};
 use anyhow::{Context, ensure};
-use arbiter_setup::discover::{AsNumbers, Request, for_new_cluster};
+use arbiter_setup::discover::{AsNumbers, Request, Supplied, for_new_cluster};
 use arbiter_setup::init::{Init, check_name};
 use std::io::Write;
 use std::path::PathBuf;
@@ -41,13 +41,31 @@ pub fn init(options: &InitOptions, notes: &mut dyn Write) -> anyhow::Result<()> 
     let bgp = options.asn.zip(options.peer_asn).map(|(gateways, routers)| AsNumbers { gateways, routers });
     let site_hosts = (!options.no_forwarded_probes).then(|| options.site_hosts.clone());
     let request = Request { bgp, site_hosts, ..request(&options.search, None) };
-    let discovered = runtime()?.block_on(for_new_cluster(&request, options.witness.as_deref(), notes))?;
+    let command = typed_command();
+    let discovered =
+        runtime()?.block_on(for_new_cluster(&request, options.witness.as_deref(), &command, notes))?;
     init.run(&init.write_configuration(&discovered, &options.name, !options.no_detour)?, notes)
 }
 
 fn request(search: &SearchOptions, out: Option<PathBuf>) -> Request {
-    let SearchOptions { vpc, destinations, gateways, address, scripts } = search.clone();
-    Request { vpc, destinations, gateways, address, scripts, bgp: None, site_hosts: None, out }
+    let SearchOptions { vpc, destinations, gateways, address, connection, far_ends, internet_hosts, scripts } =
+        search.clone();
+    let supplied = Supplied { far_ends, internet_hosts, connection };
+    Request { vpc, destinations, gateways, address, scripts, supplied, bgp: None, site_hosts: None, out }
+}
+
+/// The command line of this process, as a shell takes it.
+fn typed_command() -> String {
+    let arguments = std::env::args_os().skip(1).map(|word| for_shell(&word.to_string_lossy()));
+    std::iter::once("arbiterd".to_owned()).chain(arguments).collect::<Vec<_>>().join(" ")
+}
+
+fn for_shell(word: &str) -> String {
+    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:=@,+".contains(c));
+    if is_plain && !word.is_empty() {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 fn runtime() -> anyhow::Result<Runtime> {

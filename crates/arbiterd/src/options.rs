@@ -5,6 +5,7 @@ use crate::recover::RecoverOptions;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::{Role, region_of_topic};
 use arbiter_ec2::iam::AddressKinds;
+use arbiter_setup::discover::FarEnd;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
@@ -108,7 +109,7 @@ pub enum Subcommand {
     /// Write a configuration file for the gateways that a VPC has. Changes nothing in EC2.
     ///
     /// Finds the instances to which routes point, their route tables, and a host for the witness. The comments in the file, and
-    /// the summary on standard error, say what was assumed and what is missing: EC2 does not know the far ends of tunnels. Needs
+    /// the summary on standard error, say what was assumed and what is missing, such as `--far-end`. Needs
     /// the permissions `ec2:DescribeRouteTables`, `ec2:DescribeNetworkInterfaces` and `ec2:DescribeInstances`, and takes region and
     /// credentials from the AWS environment.
     ///
@@ -218,6 +219,17 @@ pub struct SearchOptions {
     /// An address that should move between the two gateways: an Elastic IP, its allocation id, or a secondary private address.
     #[arg(long, value_name = "ADDRESS", value_parser = name)]
     pub address: Option<String>,
+    /// With `--address`: the tunnel's connection, as `swanctl --list-conns` shows it.
+    #[arg(long, value_name = "NAME", requires = "address", value_parser = name)]
+    pub connection: Option<String>,
+    /// What each gateway pings through its tunnel: the router's address inside it [default: what the scripts ping]
+    ///
+    /// GATEWAY is a name or an instance id. Without names, give one address for each gateway, in the order of their names.
+    #[arg(long = "far-end", value_name = "[GATEWAY=]ADDRESS", num_args = 1..)]
+    pub far_ends: Vec<FarEnd>,
+    /// For NAT instances: two or more hosts on the internet that answer pings. It implies `--destination 0.0.0.0/0`.
+    #[arg(long = "internet-host", value_name = "ADDRESS", num_args = 1.., conflicts_with = "far_ends")]
+    pub internet_hosts: Vec<std::net::IpAddr>,
     /// The monitor scripts that run on the gateways (`vpn_monitor.sh`, `nat_monitor.sh`). Their settings are used.
     #[arg(long = "script", value_name = "FILE", num_args = 1..)]
     pub scripts: Vec<PathBuf>,

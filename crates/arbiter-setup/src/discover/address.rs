@@ -42,11 +42,16 @@ fn held(home: usize, holder: &VpcInterface, other: &VpcInterface, named: &str) -
     let Some(elastic) = holder.elastic_ips.iter().find(|it| it.id == named || it.public == named) else {
         let private =
             named.parse().ok().filter(|it| holder.secondary.contains(&std::net::IpAddr::V4(*it)))?;
-        return Some(SharedAddress { id: AddressId::Private(private), home, associate_with: None });
+        return Some(SharedAddress {
+            id: AddressId::Private(private),
+            home,
+            associate_with: None,
+            connection: None,
+        });
     };
     let free = other.secondary.iter().find(|it| other.elastic_ips.iter().all(|taken| taken.private != **it));
     let associate_with = (elastic.private != holder.address).then_some((elastic.private, free.copied()));
-    Some(SharedAddress { id: AddressId::Elastic(elastic.id.clone()), home, associate_with })
+    Some(SharedAddress { id: AddressId::Elastic(elastic.id.clone()), home, associate_with, connection: None })
 }
 
 /// All routes point to one of two gateways, and this one has an Elastic IP more than the other one.

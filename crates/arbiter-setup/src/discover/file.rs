@@ -4,6 +4,7 @@
 //! rest of the file is valid.
 
 use super::found::{Found, Gateway, Route, SharedAddress, Witness};
+use super::supplied::INTERNET_HOSTS_MIN;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{AddressId, Bgp};
 use arbiter_core::words::name_list;
@@ -160,10 +161,12 @@ fn missing(found: &Found) -> Vec<String> {
     let unknown = |(i, gateway): (usize, &Gateway)| {
         let path = path(found, i);
         if found.is_nat {
-            return Some(format!(
-                "the targets of probe {path}: two hosts on the internet that answer the pings of {}",
-                gateway.name
-            ));
+            return (found.internet_hosts.len() < INTERNET_HOSTS_MIN).then(|| {
+                format!(
+                    "the targets of probe {path}: two hosts on the internet that answer the pings of {}",
+                    gateway.name
+                )
+            });
         }
         gateway.far_end.is_none().then(|| {
             format!(
@@ -174,7 +177,7 @@ fn missing(found: &Found) -> Vec<String> {
     };
     let mut missing: Vec<String> = found.gateways.iter().enumerate().filter_map(unknown).collect();
     if let Some(address) = &found.address {
-        if !found.is_nat {
+        if !found.is_nat && address.connection.is_none() {
             missing.push("the connection of the address: its name in `swanctl --list-conns`".to_owned());
         }
         if let Some((_, None)) = address.associate_with {
@@ -198,8 +201,9 @@ pub(super) fn summary(found: &Found, file: Option<&Path>) -> String {
 /// What was found, assumed and not found, one line each.
 pub(super) fn findings(found: &Found) -> String {
     let mut text = format!("found in {}:\n", found.vpc);
-    for Gateway { name, instance, zone, address, .. } in &found.gateways {
-        text += &format!("  gateway  {name}: {instance}, {address}, {zone}\n");
+    for Gateway { name, instance, zone, address, far_end, .. } in &found.gateways {
+        let pings = far_end.filter(|_| !found.is_nat).map(|far_end| format!(", pings {far_end}"));
+        text += &format!("  gateway  {name}: {instance}, {address}, {zone}{}\n", pings.unwrap_or_default());
     }
     found.address.iter().for_each(|it| text += &format!("  address  {}: all routes move with it\n", it.id));
     for Route { name, table, destinations, home, .. } in &found.routes {
@@ -296,7 +300,10 @@ fn address(found: &Found, address: &SharedAddress) -> String {
         text += &format!("associate_with = [\"{present}\", \"{other}\"]\n");
     }
     if !found.is_nat {
-        keys(&mut text, &[("connection", "the name of the connection")]);
+        keys(
+            &mut text,
+            &[("connection", address.connection.as_deref().unwrap_or("the name of the connection"))],
+        );
     }
     text
 }
@@ -314,10 +321,14 @@ fn probes(found: &Found, gateway: &Gateway, path: &str) -> String {
     let mut text = "\n[[probe]]\n".to_owned();
     keys(&mut text, &[("name", path), ("path", path)]);
     if found.is_nat {
-        text += &format!(
-            "targets = {}\n{NAT_PATIENCE}",
-            list(&[far_end.as_str(), "the host of another operator"])
-        );
+        let mut targets: Vec<String> = found.internet_hosts.iter().map(IpAddr::to_string).collect();
+        if targets.is_empty() {
+            targets.push(far_end.clone());
+        }
+        if targets.len() < INTERNET_HOSTS_MIN {
+            targets.push("the host of another operator".to_owned());
+        }
+        text += &format!("targets = {}\n{NAT_PATIENCE}", list(&targets));
     } else {
         keys(&mut text, &[("target", &far_end)]);
     }

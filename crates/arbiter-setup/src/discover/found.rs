@@ -24,6 +24,8 @@ pub(super) struct Found {
     pub address: Option<SharedAddress>,
     pub bgp: Option<Bgp>,
     pub site_hosts: Option<Vec<std::net::Ipv4Addr>>,
+    /// What NAT instances ping.
+    pub internet_hosts: Vec<IpAddr>,
     /// The routes lead everywhere, and not to a data centre.
     pub is_nat: bool,
     /// A script does the same at the moment.
@@ -44,7 +46,7 @@ pub(super) struct Gateway {
     /// EC2 may end the instance at any time.
     pub is_temporary: bool,
     pub address: IpAddr,
-    /// What its node pings through the tunnel. EC2 does not know it, but a script may.
+    /// What its node pings through the tunnel. EC2 does not know it, but a script or an option may.
     pub far_end: Option<IpAddr>,
 }
 
@@ -71,6 +73,8 @@ pub(super) struct SharedAddress {
     pub home: usize,
     /// If an Elastic IP is on a secondary address: this one, and a free one of the other gateway.
     pub associate_with: Option<(IpAddr, Option<IpAddr>)>,
+    /// The connection of strongSwan that uses it.
+    pub connection: Option<String>,
 }
 
 /// The routes of one table that have the same home.
@@ -138,6 +142,7 @@ pub(super) fn describe(
         address: None,
         bgp: None,
         site_hosts: None,
+        internet_hosts: Vec::new(),
         assumed,
     }
 }

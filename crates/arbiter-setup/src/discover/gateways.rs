@@ -69,6 +69,9 @@ fn no_route(tables: &[VpcTable], wanted: &Wanted) -> String {
         said +=
             &format!("\n  routes to interfaces exist for {}: name them with `--destination`", list(&others));
     }
+    if others.iter().any(|destination| destination.is_everything()) {
+        said += "\n  for NAT instances, add `--internet-host ADDRESS ADDRESS`: two hosts on the internet that answer pings";
+    }
     said
 }
 

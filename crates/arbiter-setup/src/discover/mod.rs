@@ -17,12 +17,14 @@ mod new_witness;
 mod output;
 mod scripts;
 mod subnets;
+mod supplied;
 #[cfg(test)]
 mod tests;
 mod wanted;
 
 pub use bgp::AsNumbers;
 pub use file::NAT_PATIENCE;
+pub use supplied::{FarEnd, Supplied};
 
 use anyhow::{Context, bail, ensure};
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
@@ -49,6 +51,7 @@ pub struct Request {
     pub address: Option<String>,
     /// The monitor scripts whose settings are used.
     pub scripts: Vec<PathBuf>,
+    pub supplied: Supplied,
     pub bgp: Option<AsNumbers>,
     /// The hosts for forwarded probes. `None` if none are to be sent.
     pub site_hosts: Option<Vec<Ipv4Addr>>,
@@ -73,10 +76,11 @@ pub async fn discover(request: &Request, out: &mut dyn Write, notes: &mut dyn Wr
 /// The configuration for `arbiterd init`. Its witness is the named instance, one that is called so, or a new one.
 ///
 /// # Errors
-/// As [`discover`].
+/// As [`discover`], or an option is missing. The error then shows `command`, which the user has typed, with that option.
 pub async fn for_new_cluster(
     request: &Request,
     witness: Option<&str>,
+    command: &str,
     notes: &mut dyn Write,
 ) -> anyhow::Result<String> {
     let wanted =
@@ -92,18 +96,25 @@ pub async fn for_new_cluster(
 
     let summary = file::findings(&found) + &file::other_clusters(&found);
     notes.write_all(summary.as_bytes()).context("can't write the summary")?;
+    supplied::require_all(&found, command)?;
     Ok(file::cluster_toml(&found))
 }
 
 fn wanted(request: &Request, witness: WantedWitness) -> anyhow::Result<Wanted> {
     let scripts = request.scripts.iter().map(|file| Script::open(file)).collect::<anyhow::Result<_>>()?;
-    Ok(Wanted {
+    let mut wanted = Wanted {
         vpc: request.vpc.clone(),
         destinations: request.destinations.iter().cloned().collect(),
         gateways: request.gateways.iter().cloned().collect(),
         scripts,
         witness,
-    })
+    };
+
+    // Only NAT instances ping the internet.
+    if !request.supplied.internet_hosts.is_empty() && wanted.named_destinations().is_empty() {
+        wanted.destinations.extend(Destination::parse("0.0.0.0/0"));
+    }
+    Ok(wanted)
 }
 
 async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
@@ -118,6 +129,7 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
     let instances = ec2.instances_in(&vpc, &ids).await.map_err(unreadable)?;
     let mut found = found::describe(&tables, &interfaces, &instances, chosen, wanted);
     address::add(&mut found, &interfaces, request.address.as_deref())?;
+    request.supplied.add_to(&mut found)?;
     if let Some(numbers) = request.bgp {
         bgp::add(&mut found, numbers, &tables)?;
     }

@@ -74,7 +74,7 @@ impl Script {
         ensure!(
             other.is_some() || !other_tables.is_empty() || !own_tables.is_empty(),
             "{file}: no id of an instance or route table in VPN_ID, VPN_RT_ID, My_RT_ID, NAT_ID or NAT_RT_ID: give \
-             the script as it runs on a gateway"
+             the script as it runs on a gateway, or leave out `--script`"
         );
         let mut destinations = destinations(&words, &settings);
         let address = |names: &[&str]| values(names).into_iter().find_map(|value| value.trim().parse().ok());

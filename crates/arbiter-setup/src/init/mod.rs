@@ -76,7 +76,10 @@ impl Init {
         wants_detour: bool,
     ) -> anyhow::Result<PathBuf> {
         let mut document: DocumentMut = discovered.parse()?;
-        document["cluster"] = Item::Table(Table::from_iter([("name", cluster), ("mode", "observe")]));
+        let section = document["cluster"].as_table_mut().context("the configuration has no `[cluster]`")?;
+        // Their comments are for those who complete the file themselves.
+        section.insert("name", value(cluster));
+        section.insert("mode", value("observe"));
         add_page(&mut document);
         if wants_detour && can_detour(&document) {
             document.insert("detour", Item::Table(Table::new()));

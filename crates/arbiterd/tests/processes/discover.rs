@@ -1,9 +1,13 @@
 //! `arbiterd discover` reads the lab's EC2, and `arbiterd check` accepts the file that it writes.
 
 use crate::cluster::arbiterd;
+use arbiter_core::policy::Policy;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::iam::{IamPolicy, Role, Roles};
-use arbiter_lab::world::{INSTANCE_1, INSTANCE_2, Instance, Interface, TABLE_1, TABLE_2};
+use arbiter_lab::world::{
+    Destination, INSTANCE_1, INSTANCE_2, INTERFACE_1, INTERFACE_2, Instance, Interface, TABLE_1, TABLE_2,
+    Target,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -105,4 +109,79 @@ async fn the_settings_of_both_scripts_make_a_complete_file() {
     assert!(code == Some(1) && out.is_empty() && said.contains("no route table of vpc-0123abcd"), "{said}");
     let (code, _, said) = run(folder, &ec2, &["discover", "--destination", "10.10.0.0"]).await;
     assert!(code == Some(2) && said.contains("is not a route destination"), "{said}");
+}
+
+/// Runs `init` as a new user. Returns the exit code, the errors, and the policy that it has written.
+async fn init(ec2: &EndpointHandle, line: &str) -> (Option<i32>, String, Option<Policy>) {
+    let folder = tempfile::tempdir().unwrap();
+    let words: Vec<&str> = line.split(' ').skip(1).collect();
+    let (code, _, errors) = run(folder.path(), ec2, &words).await;
+
+    let file = folder.path().join("cluster.toml");
+    let text = std::fs::read_to_string(&file).ok();
+    (code, errors, text.map(|text| arbiter_config::parse_new_policy(&file, &text).unwrap().0))
+}
+
+fn targets_of(policy: &Policy, probe: &str) -> Vec<String> {
+    let probe = policy.probes.iter().find(|known| known.id.as_str() == probe).unwrap();
+    probe.targets().map(|target| target.to_string()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn init_without_scripts_shows_the_command_that_works() {
+    let folder = tempfile::tempdir().unwrap();
+    let ec2 = ec2(folder.path()).await;
+    let begun = "arbiterd init --no-forwarded-probes";
+
+    let (code, errors, policy) = init(&ec2, begun).await;
+    assert_eq!((code, policy), (Some(1), None), "{errors}");
+    let shown = errors.lines().map(str::trim).find(|line| line.starts_with(begun)).expect(&errors);
+    let completed = shown.replacen("ADDRESS", "169.254.100.1", 1).replacen("ADDRESS", "169.254.200.1", 1);
+
+    for line in [
+        completed,
+        format!("{begun} --far-end 169.254.100.1 169.254.200.1"),
+        format!("{begun} --far-end {INSTANCE_2}=169.254.200.1 --far-end strongswan-1=169.254.100.1"),
+    ] {
+        let (code, errors, policy) = init(&ec2, &line).await;
+        assert_eq!(code, Some(0), "{line}: {errors}");
+        let policy = policy.unwrap();
+        assert_eq!(targets_of(&policy, "tunnel-1"), ["169.254.100.1"], "{line}");
+        assert_eq!(targets_of(&policy, "tunnel-2"), ["169.254.200.1"], "{line}");
+    }
+
+    for (wrong, why) in [
+        ("--far-end 169.254.100.1", "one address for each of strongswan-1, strongswan-2"),
+        ("--far-end gw=169.254.100.1", "the gateways are strongswan-1, strongswan-2"),
+        ("--far-end strongswan-1=169.254.100.1 strongswan-1=169.254.200.1", "twice"),
+        ("--far-end strongswan-1=169.254.100.1", "169.254.100.1 --far-end strongswan-2=ADDRESS\n"),
+        ("--destination 10.10.0.0/16 --internet-host 192.0.2.1 198.51.100.1", "is for NAT instances"),
+    ] {
+        let (code, errors, policy) = init(&ec2, &format!("{begun} {wrong}")).await;
+        assert!(code == Some(1) && errors.contains(why) && policy.is_none(), "{wrong}: {errors}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn init_takes_nat_instances_which_never_fail_back_unasked() {
+    let folder = tempfile::tempdir().unwrap();
+    let ec2 = ec2(folder.path()).await;
+    let to_nat_instances = ec2.world().edit(|world, act| {
+        let everything = Destination::parse("0.0.0.0/0").unwrap();
+        for (table, interface) in [(TABLE_1, INTERFACE_1), (TABLE_2, INTERFACE_2)] {
+            world.set_route(act, table, &everything, Some(Target::Interface(interface.to_owned())))?;
+        }
+        Ok(())
+    });
+    to_nat_instances.unwrap();
+
+    let (code, errors, _) = init(&ec2, "arbiterd init --destination 0.0.0.0/0").await;
+    assert!(code == Some(1) && errors.contains("0.0.0.0/0 --internet-host ADDRESS ADDRESS\n"), "{errors}");
+
+    let (code, errors, policy) = init(&ec2, "arbiterd init --internet-host 192.0.2.1 198.51.100.1").await;
+    assert_eq!(code, Some(0), "{errors}");
+    let policy = policy.unwrap();
+    assert_eq!(targets_of(&policy, "internet-2"), ["192.0.2.1", "198.51.100.1"]);
+    assert!(policy.routes.iter().all(|route| route.destination() == "0.0.0.0/0"));
+    assert!(policy.manual_failback, "each move resets connections");
 }

@@ -1,0 +1,134 @@
+//! The values that EC2 does not know, and that options supply.
+
+use super::found::Found;
+use super::gateways::list;
+use anyhow::{Context, bail, ensure};
+use std::net::IpAddr;
+use std::str::FromStr;
+
+/// With fewer, the failure of one host would look like that of the NAT instance.
+pub(super) const INTERNET_HOSTS_MIN: usize = 2;
+
+/// What the user has given. It counts before what a script says.
+#[derive(Debug, Clone, Default)]
+pub struct Supplied {
+    pub far_ends: Vec<FarEnd>,
+    /// What NAT instances ping.
+    pub internet_hosts: Vec<IpAddr>,
+    /// The connection of strongSwan that uses the shared address.
+    pub connection: Option<String>,
+}
+
+/// The address that a gateway pings through its tunnel: `ADDRESS`, or `GATEWAY=ADDRESS`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FarEnd {
+    /// Its name, or its instance.
+    gateway: Option<String>,
+    address: IpAddr,
+}
+
+impl FromStr for FarEnd {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (gateway, address) = match text.split_once('=') {
+            Some((gateway, address)) => (Some(gateway.trim().to_owned()), address),
+            None => (None, text),
+        };
+        match address.trim().parse() {
+            Ok(address) => Ok(Self { gateway, address }),
+            Err(_) => Err(format!("`{address}` is not an IP address, such as 169.254.100.1")),
+        }
+    }
+}
+
+impl Supplied {
+    /// # Errors
+    /// A value does not fit the gateways that were found.
+    pub(super) fn add_to(&self, found: &mut Found) -> anyhow::Result<()> {
+        if found.is_nat {
+            ensure!(
+                self.far_ends.is_empty() && self.connection.is_none(),
+                "NAT instances have no tunnels: give `--internet-host` instead of `--far-end` and `--connection`"
+            );
+            found.internet_hosts.clone_from(&self.internet_hosts);
+            return Ok(());
+        }
+
+        ensure!(
+            self.internet_hosts.is_empty(),
+            "`--internet-host` is for NAT instances, and these routes lead to a site: give `--far-end` instead"
+        );
+        if let Some(connection) = &self.connection {
+            let address = found.address.as_mut().context("`--connection` needs `--address`")?;
+            address.connection = Some(connection.clone());
+        }
+        self.add_far_ends(found)
+    }
+
+    fn add_far_ends(&self, found: &mut Found) -> anyhow::Result<()> {
+        // Gateways that share an address have the same peer.
+        if let ([only], Some(_)) = (self.far_ends.as_slice(), &found.address) {
+            found.gateways.iter_mut().for_each(|gateway| gateway.far_end = Some(only.address));
+            return Ok(());
+        }
+
+        let names = list(found.gateways.iter().map(|gateway| &gateway.name));
+        let unnamed = self.far_ends.iter().filter(|far_end| far_end.gateway.is_none()).count();
+        ensure!(
+            unnamed == 0 || unnamed == found.gateways.len() && unnamed == self.far_ends.len(),
+            "`--far-end` takes one address for each of {names}, in this order, or each as GATEWAY=ADDRESS"
+        );
+
+        let mut given = Vec::new();
+        for (position, far_end) in self.far_ends.iter().enumerate() {
+            let index = match &far_end.gateway {
+                Some(name) => index_of(found, name)
+                    .with_context(|| format!("`--far-end` names `{name}`, but the gateways are {names}"))?,
+                None => position,
+            };
+            let gateway = &mut found.gateways[index];
+            if given.contains(&index) {
+                bail!("`--far-end` names {} twice", gateway.name);
+            }
+            given.push(index);
+            gateway.far_end = Some(far_end.address);
+        }
+        Ok(())
+    }
+}
+
+fn index_of(found: &Found, name: &str) -> Option<usize> {
+    found.gateways.iter().position(|gateway| gateway.name == name || gateway.instance == name)
+}
+
+/// Fails if a value is missing that an option can supply. The error shows `command` with those options.
+pub(super) fn require_all(found: &Found, command: &str) -> anyhow::Result<()> {
+    let mut options = String::new();
+    let mut meanings = String::new();
+
+    let unknown = found.gateways.iter().filter(|gateway| gateway.far_end.is_none());
+    let far_ends: Vec<String> = unknown.map(|gateway| format!("{}=ADDRESS", gateway.name)).collect();
+    if found.is_nat && found.internet_hosts.len() < INTERNET_HOSTS_MIN {
+        options += " --internet-host";
+        options += &" ADDRESS".repeat(INTERNET_HOSTS_MIN - found.internet_hosts.len());
+        meanings +=
+            "\nADDRESS is a host on the internet that answers pings. Take hosts of different operators.";
+    } else if !found.is_nat && !far_ends.is_empty() {
+        options += " --far-end ";
+        options += &if found.address.is_some() { "ADDRESS".to_owned() } else { far_ends.join(" ") };
+        meanings += "\nADDRESS is what the gateway pings through its own tunnel: the router's address inside the tunnel, or, with a \
+                     policy-based tunnel, an address of that router in the site's network.";
+    }
+
+    if !found.is_nat && found.address.as_ref().is_some_and(|address| address.connection.is_none()) {
+        options += " --connection NAME";
+        meanings += "\nNAME is the tunnel's connection, as `swanctl --list-conns` shows it on a gateway.";
+    }
+
+    ensure!(
+        options.is_empty(),
+        "EC2 does not know all that the cluster needs, so nothing was written. Run:\n\n  {command}{options}\n{meanings}"
+    );
+    Ok(())
+}
