@@ -54,6 +54,7 @@ pub use backend::withdraw_routes;
 pub use check::check;
 pub use discover::{discover, init};
 pub use join::{install_link, join};
+pub use old_script::find_scripts;
 pub use options::{CheckOptions, DiscoverOptions, IamPolicyOptions, LogFormat, Options, Subcommand};
 pub use privileges::drop_unneeded_privileges;
 pub use recover::{RecoverOptions, Recovered, recover};

@@ -3,8 +3,8 @@
 use anyhow::Context;
 use arbiter_config::LocalConfig;
 use arbiterd::{
-    Options, Subcommand, check, discover, drop_unneeded_privileges, iam_policy, init, install_link, join,
-    recover, run, withdraw_routes,
+    Options, Subcommand, check, discover, drop_unneeded_privileges, find_scripts, iam_policy, init,
+    install_link, join, recover, run, withdraw_routes,
 };
 use std::io::{BufRead, IsTerminal, Write};
 use std::process::ExitCode;
@@ -66,6 +66,7 @@ fn start(options: &Options) -> anyhow::Result<ExitCode> {
         Some(Subcommand::Init(asked)) => init(asked, out),
         Some(Subcommand::Join(asked)) => join(asked, &options.config, out),
         Some(Subcommand::InstallLink) => install_link(&options.config, options.node.as_deref(), out),
+        Some(Subcommand::FindScripts(asked)) => find_scripts(asked, out),
         Some(Subcommand::Bfd { data_dir }) => arbiterd::bfd::run(options.log_format, data_dir.clone()),
         Some(Subcommand::GuardDetours) => arbiter_linux::guard_detours().context("can't end the detours"),
         Some(Subcommand::Recover(_)) | None => return start_as_node(options),

@@ -93,6 +93,10 @@ pub enum Subcommand {
     ///
     /// `join` does this, too. Run it again on each gateway when the policy has a new destination or gateway.
     InstallLink,
+    /// List the scripts that move routes, and that run on this host or are started by rc.local, cron or systemd. Needs root.
+    ///
+    /// The node may not read all of them, so this also notes them for `arbiterctl doctor`. The unit runs it before each start of the node.
+    FindScripts(FindScriptsOptions),
     /// Make this node a new cluster of one node. Only for a cluster that has lost the majority of its nodes FOR GOOD.
     ///
     /// Stop the node first. The command shows what it finds and what the recovery changes. It continues only if EC2 shows
@@ -130,6 +134,14 @@ pub enum Subcommand {
     /// End this host's detours as soon as standard input ends or falls silent. The node runs this while it has a detour.
     #[command(hide = true)]
     GuardDetours,
+}
+
+/// Options of `arbiterd find-scripts`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct FindScriptsOptions {
+    /// The directory with the node's key. It gets the notes, if it exists.
+    #[arg(long, value_name = "FOLDER", default_value = arbiter_access::configuration::USUAL_FOLDER)]
+    pub folder: PathBuf,
 }
 
 /// Options of `arbiterd check`.

@@ -44,6 +44,8 @@ pub(crate) struct Preflight {
     channels: Channels,
     tasks: Tasks,
     data_dir: PathBuf,
+    /// The directory with the key of a node that has joined by a token.
+    identity_dir: Option<PathBuf>,
     /// The last result. Locked during a preflight check, so that only one runs at a time.
     last: Mutex<Option<Found>>,
 }
@@ -78,6 +80,7 @@ impl Preflight {
             channels,
             tasks,
             data_dir,
+            identity_dir: local.tls.folder.clone(),
             last: Mutex::new(None),
         }
     }
@@ -92,8 +95,10 @@ impl Preflight {
         }
         // In a box, because the compiler limits how deeply futures can be nested in each other.
         let preflight = Box::pin(self.backend.preflight(self.me, policy));
-        let (mut alarms, unready) = tokio::join!(preflight, Box::pin(self.of_receivers(policy)));
+        let (mut alarms, unready, script) =
+            tokio::join!(preflight, Box::pin(self.of_receivers(policy)), self.of_old_script(policy));
         alarms.extend(unready);
+        alarms.extend(script);
         alarms.extend(Box::pin(self.of_security_group(policy)).await);
         alarms.extend(no_icmp(self.me, policy));
         alarms.extend(no_bfd(self.me, policy));
@@ -103,10 +108,6 @@ impl Preflight {
         if self.is_reachable {
             alarms.extend(not_forwarding(self.me, policy, forwarding_preflight));
         }
-        // Nodes that are set up by hand may share a host with anything.
-        if self.trust.has_joined() && policy.gateway_of_node(self.me).is_some() {
-            alarms.extend(old_script::alarm(&policy.node_name(self.me)));
-        }
         let differs = |detail| Alarm::new(Code::PolicyDiffers, policy.node_name(self.me), detail);
         alarms.extend(self.file.difference(policy).map(differs));
         alarms.extend(self.trust.alarms(&policy.node_name(self.me)));
@@ -114,6 +115,11 @@ impl Preflight {
         alarms.extend(disk_space::alarm(&self.data_dir, &policy.node_name(self.me)));
         *last = Some(Found { at: Instant::now(), policy: policy.clone(), alarms: alarms.clone() });
         alarms
+    }
+
+    /// Only for a node that has joined by a token. One that is set up by hand may share its host with anything.
+    async fn of_old_script(&self, policy: &Policy) -> Option<Alarm> {
+        old_script::alarm(policy, &policy.node_name(self.me), self.identity_dir.clone()?).await
     }
 
     /// Only a cluster from `arbiterd init` has the group. Other findings of the preflight check say why reads fail.
