@@ -17,6 +17,9 @@ const HEADER: &str = "# Written by `arbiterd join`. The cluster holds the policy
 /// The sections with the settings of nodes, which are no part of a policy.
 const OWN_SECTIONS: [&str; 5] = ["raft", "log", "ec2", "detour", "tls"];
 
+/// The same for the keys of `[cluster]`. The profile sets the defaults of `[raft]`, too.
+const OWN_KEYS: [&str; 2] = ["mode", "profile"];
+
 /// The policy in force, with the nodes' own settings from `known`, which is the file of another node. `addresses` has those of the members.
 ///
 /// # Errors
@@ -42,8 +45,10 @@ pub fn for_newcomer(
         }
     }
 
-    if let Some(mode) = known.get("cluster").and_then(|cluster| cluster.get("mode")) {
-        new["cluster"]["mode"] = mode.clone();
+    for key in OWN_KEYS {
+        if let Some(item) = known.get("cluster").and_then(|cluster| cluster.get(key)) {
+            new["cluster"][key] = item.clone();
+        }
     }
     for (name, section) in
         OWN_SECTIONS.into_iter().filter_map(|name| Some((name, known.get(name)?.as_table_like()?)))
@@ -101,4 +106,21 @@ pub fn with_folder(text: &str, folder: &Path) -> anyhow::Result<String> {
 /// As [`with_folder`].
 pub fn for_host(text: &str, folder: &Path) -> anyhow::Result<String> {
     Ok(format!("{HEADER}{}", with_folder(text, folder)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_newcomer_runs_with_the_settings_of_the_file_that_it_comes_from() {
+        let example = include_str!("../../../cluster.example.toml");
+        let lines = example.split_inclusive('\n').filter(|line| !line.starts_with("heartbeat_interval"));
+        let fast = lines.collect::<String>().replace("# profile = \"fast\"", "profile = \"fast\"");
+        let read =
+            |text: &str| arbiter_config::parse(Path::new("cluster.toml"), text, "witness").unwrap().config;
+        let known = read(&fast);
+
+        assert_eq!(read(&for_newcomer(&fast, &known.policy, &BTreeMap::new()).unwrap()), known);
+    }
 }

@@ -26,6 +26,7 @@ mod problem;
 mod profile;
 mod quote;
 mod reader;
+mod rendered;
 mod replace;
 mod sections;
 mod syntax;
@@ -46,9 +47,10 @@ pub use lookalike::{Lookalike, meant_flag, trimmed, typed, visible};
 pub use other_file::TextKind;
 pub use parse::{POLICY_BYTES_MAX, parse, parse_links, parse_new_policy, parse_policy, parse_tunnels};
 pub use problem::{ConfigProblem, LoadError, Position, Refused};
+pub use rendered::RenderedTable;
 pub use replace::replace_file;
 pub use sections::{render_policy, sections};
-pub use update::with_policy;
+pub use update::{Merged, with_policy, with_policy_change};
 
 use std::path::Path;
 

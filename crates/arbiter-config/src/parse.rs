@@ -53,6 +53,14 @@ pub fn parse_new_policy(path: &Path, text: &str) -> Result<(Policy, Vec<ConfigPr
     read_policy(path, text, Policy::problems_if_new)
 }
 
+/// Like [`parse_policy`], but its routes have the file's `subnets` also if nothing in the policy uses them.
+pub(crate) fn parse_policy_with_subnets(path: &Path, text: &str) -> Result<Policy, Refused> {
+    let mut context = Context::default();
+    let document = read_document(path, text, Use::Policy, &mut context)?;
+    finish(path, text, &document.policy, document.policy.problems(), context)?;
+    Ok(document.into_policy_with_subnets())
+}
+
 /// The links that a file asks for: one for each gateway with a `[[tunnel]]`, if it has the section `[detour]`.
 ///
 /// # Errors

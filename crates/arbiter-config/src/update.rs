@@ -6,7 +6,10 @@
 mod comments;
 mod file;
 mod list;
+mod merge;
 mod table;
+
+pub use merge::{Merged, with_policy_change};
 
 use crate::lookalike::trimmed;
 use crate::parse::{parse, parse_policy};
@@ -26,6 +29,8 @@ const ROUNDS: usize = 3;
 
 /// The lists with which one table of the file defines several routes, and the keys that they stand for.
 const SEVERAL: [(&str, &str); 2] = [("tables", "table"), ("destinations", "destination")];
+
+const OTHER_CLUSTER: &str = "the policy is that of another cluster";
 
 /// The configuration `text` with this policy. Every node starts with the result, and has the same settings of its own as before.
 ///
@@ -77,7 +82,7 @@ fn check_same_cluster(present: &Policy, wanted: &Policy) -> Result<(), &'static 
         policy.nodes.iter().map(|node| (node.id, node.name.clone())).collect::<BTreeSet<_>>()
     };
     if present.cluster != wanted.cluster {
-        Err("the policy is that of another cluster")
+        Err(OTHER_CLUSTER)
     } else if nodes(present) != nodes(wanted) {
         Err("the policy has other nodes, and their addresses are no part of it")
     } else if present.linux.is_some() != wanted.linux.is_some() {

@@ -3,13 +3,14 @@
 //! First [`arbiter_config::render_policy`] writes both in the same form, with all default values. So comments, the order of
 //! keys and the notation of durations make no difference.
 
+use arbiter_config::RenderedTable;
 use arbiter_core::policy::Policy;
 use arbiter_proto::v1::{Change, ChangeKind};
 use std::collections::BTreeMap;
 
 /// All differences, in the order of the old policy. New sections come last.
 pub fn between(old: &Policy, new: &Policy) -> Vec<Change> {
-    let (old, new) = (sections(old), sections(new));
+    let (old, new) = (RenderedTable::all_of(old), RenderedTable::all_of(new));
     let mut changes = Vec::new();
     for section in &old {
         match new.iter().find(|other| other.title == section.title) {
@@ -17,50 +18,23 @@ pub fn between(old: &Policy, new: &Policy) -> Vec<Change> {
             None => changes.push(whole(ChangeKind::Removed, section)),
         }
     }
-    let is_new = |section: &&Section| !old.iter().any(|known| known.title == section.title);
+    let is_new = |section: &&RenderedTable| !old.iter().any(|known| known.title == section.title);
     changes.extend(new.iter().filter(is_new).map(|section| whole(ChangeKind::Added, section)));
     changes.extend(orders(&old, &new));
     changes
 }
 
-/// One TOML table.
-struct Section {
-    header: String,
-    title: String,
-    /// Keys and values as in the text, in its order.
-    keys: Vec<(String, String)>,
-}
-
-fn sections(policy: &Policy) -> Vec<Section> {
-    let text = arbiter_config::render_policy(policy);
-    let mut sections: Vec<Section> = Vec::new();
-    for line in text.lines() {
-        if line.starts_with('[') {
-            sections.push(Section { header: line.to_owned(), title: line.to_owned(), keys: Vec::new() });
-        } else if let (Some((key, value)), Some(section)) = (line.split_once(" = "), sections.last_mut()) {
-            if key == "name" && section.header.starts_with("[[") {
-                section.title = format!("{} {}", section.header, value.trim_matches('"'));
-            }
-            section.keys.push((key.to_owned(), value.to_owned()));
-        }
-    }
-    sections
-}
-
-fn whole(kind: ChangeKind, section: &Section) -> Change {
+fn whole(kind: ChangeKind, section: &RenderedTable) -> Change {
     let lines: Vec<String> = section.keys.iter().map(|(key, value)| format!("{key} = {value}")).collect();
     let text = Some(lines.join("\n"));
     let (from, to) = if kind == ChangeKind::Removed { (text, None) } else { (None, text) };
     Change { change: kind.into(), section: section.title.clone(), key: None, from, to }
 }
 
-fn keys(old: &Section, new: &Section, changes: &mut Vec<Change>) {
-    let value = |section: &Section, key: &str| {
-        section.keys.iter().find(|(known, _)| known == key).map(|(_, value)| value.clone())
-    };
-    let added = new.keys.iter().filter(|(key, _)| value(old, key).is_none());
+fn keys(old: &RenderedTable, new: &RenderedTable, changes: &mut Vec<Change>) {
+    let added = new.keys.iter().filter(|(key, _)| old.value(key).is_none());
     for (key, _) in old.keys.iter().chain(added) {
-        let (from, to) = (value(old, key), value(new, key));
+        let (from, to) = (old.value(key).cloned(), new.value(key).cloned());
         let change = match (&from, &to) {
             _ if from == to => continue,
             (None, _) => ChangeKind::Added,
@@ -78,8 +52,8 @@ fn keys(old: &Section, new: &Section, changes: &mut Vec<Change>) {
 }
 
 /// Sections that both policies have, in another order.
-fn orders(old: &[Section], new: &[Section]) -> Vec<Change> {
-    let common = |these: &[Section], those: &[Section]| {
+fn orders(old: &[RenderedTable], new: &[RenderedTable]) -> Vec<Change> {
+    let common = |these: &[RenderedTable], those: &[RenderedTable]| {
         let mut orders: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for section in these.iter().filter(|one| those.iter().any(|other| other.title == one.title)) {
             let name = section.title.trim_start_matches(section.header.as_str()).trim();

@@ -27,6 +27,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The newest policy, in the data directory. `deploy/arbiterd-policy.path` watches it.
 const NEWEST: &str = "policy.toml";
 
+/// The policy before the first one that was passed on. With it, `arbiterctl policy write` tells the file's own edits from the first change.
+const BEFORE: &str = "policy.toml.before";
+
 /// The policy that this node's file holds.
 #[derive(Debug)]
 pub(crate) struct PolicyFile {
@@ -208,25 +211,35 @@ pub(crate) fn pass_on(
     let mut known = states.borrow().policy_version.0;
     let mut before = arbiter_config::render_policy(&states.borrow().policy);
     async move {
-        let (path, new) = (data_dir.join(NEWEST), data_dir.join(NEWEST).with_added_extension("new"));
         loop {
             let next =
                 states.wait_for(|state| state.policy_version.0 > known).await.map(|state| Arc::clone(&state));
             let Ok(state) = next else { return };
+            let had_policy = known > 0;
             known = state.policy_version.0;
             let text = arbiter_config::render_policy(&state.policy);
+            let previous = std::mem::replace(&mut before, text.clone());
             // A table that was found by its tags changes nothing in a file.
-            if std::mem::replace(&mut before, text.clone()) == text || known == 1 {
+            if previous == text || known == 1 {
                 continue;
             }
-            let write = async {
-                tokio::fs::write(&new, text).await?;
-                tokio::fs::rename(&new, &path).await
-            };
-            if let Err(error) = write.await {
-                tracing::warn!(%error, "can't write {}: update this node's file with `arbiterctl policy write`", path.display());
+
+            if had_policy && !data_dir.join(BEFORE).exists() {
+                store(&data_dir.join(BEFORE), previous).await;
             }
+            store(&data_dir.join(NEWEST), text).await;
         }
+    }
+}
+
+async fn store(path: &Path, policy: String) {
+    let new = path.with_added_extension("new");
+    let write = async {
+        tokio::fs::write(&new, policy).await?;
+        tokio::fs::rename(&new, path).await
+    };
+    if let Err(error) = write.await {
+        tracing::warn!(%error, "can't write {}: update this node's file with `arbiterctl policy write`", path.display());
     }
 }
 

@@ -45,7 +45,7 @@ use return_routes::Subnets;
 use std::sync::LazyLock;
 use toml::de::DeTable;
 
-const FORMAT_VERSION: u64 = 1;
+pub(crate) const FORMAT_VERSION: u64 = 1;
 
 const VERSION: Key = Key::integer("version", FORMAT_VERSION)
     .required()
@@ -151,6 +151,11 @@ pub(crate) struct Document {
 }
 
 impl Document {
+    pub(crate) fn into_policy_with_subnets(mut self) -> Policy {
+        self.subnets.add_to(&mut self.policy);
+        self.policy
+    }
+
     /// Reads a text. `None` if it is not valid TOML.
     pub(crate) fn read(text: &str, purpose: Use, context: &mut Context) -> Option<Self> {
         let root = match DeTable::parse(text) {

@@ -16,6 +16,7 @@ mod replacements;
 mod several;
 mod site;
 mod sites;
+mod unapplied;
 mod way_back;
 
 /// The reference case and random valid policies, from the tests of `arbiter-core`.

@@ -17,7 +17,8 @@ pub enum PolicyCommand {
     Edit(PolicyChangeArgs),
     /// Undo the last change that a person has made to the policy
     ///
-    /// This makes a new version. So a second rollback undoes the first one.
+    /// This makes a new version. So a second rollback undoes the first one. Instances that have been replaced
+    /// since stay replaced.
     Rollback(PolicyChangeArgs),
     /// Apply the policy in a file
     ///
@@ -26,8 +27,8 @@ pub enum PolicyCommand {
     Apply(ApplyArgs),
     /// Write the policy in a file into the cluster.toml of this host; asks no node
     ///
-    /// Comments and the settings of single nodes stay. The previous text is kept in cluster.toml.previous. A policy
-    /// with other nodes is refused, because it does not have their addresses.
+    /// Comments, the settings of single nodes, and edits that nobody has applied yet stay. The previous text is kept in
+    /// cluster.toml.previous. A policy with other nodes is refused, because it does not have their addresses.
     Write(WriteArgs),
     /// Show which versions were made, when, and by whom
     ///
@@ -75,6 +76,9 @@ pub struct WriteArgs {
     /// The file to change
     #[arg(long, value_name = "FILE", default_value = "/etc/arbiter/cluster.toml")]
     pub into: PathBuf,
+    /// Drop the edits of the policy that only this file has
+    #[arg(long)]
+    pub replace: bool,
 }
 
 #[derive(Debug, Args)]

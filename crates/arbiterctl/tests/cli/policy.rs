@@ -250,3 +250,30 @@ fn write_takes_only_the_policy_from_a_file_and_follows_no_link_to_it() {
     }
     assert_eq!(std::fs::metadata(path("cluster.toml")).unwrap().permissions().mode() & 0o777, 0o640);
 }
+
+#[test]
+fn no_number_of_writes_loses_an_unapplied_edit() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let read = |name| std::fs::read_to_string(path(name)).unwrap();
+    let with_moves = |moves: u32| example().replace("freeze_moves = 4", &format!("freeze_moves = {moves}"));
+    let write = |moves: u32, flags: &[&str]| {
+        std::fs::write(path("new"), with_moves(moves)).unwrap();
+        let ran =
+            bare(&[&["policy", "write", &path("new"), "--into", &path("cluster.toml")], flags].concat());
+        assert_eq!(ran.code, 0, "{ran:?}");
+        ran.out
+    };
+    let route = "\n[[route]]\nname = 'new'\ntable = 'rtb-0000000a'\ndestination = '10.10.0.0/16'\npaths = ['tunnel-1']\n";
+    std::fs::write(path("cluster.toml"), with_moves(99) + route).unwrap();
+
+    for moves in [5, 6, 7] {
+        assert!(write(moves, &[]).contains("[[route]] new"));
+        assert_eq!(read("cluster.toml"), with_moves(moves) + route);
+    }
+    assert_eq!(read("cluster.toml.kept-1"), with_moves(99) + route, "the policy has overruled this value");
+
+    write(7, &["--replace"]);
+    assert!(!read("cluster.toml").contains(route));
+    assert_eq!(read("cluster.toml.kept-2"), with_moves(7) + route);
+}
