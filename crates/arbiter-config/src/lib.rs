@@ -58,6 +58,9 @@ use std::path::Path;
 /// megabyte.
 const FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
+/// Begins the comment that says from which version of the policy a file was made. The version and a semicolon follow.
+pub const VERSION_COMMENT: &str = "# policy version ";
+
 /// Reads the configuration of the node with this name.
 ///
 /// # Errors

@@ -3,10 +3,9 @@
 //! It is a format, although people read it too: files of earlier releases have the same line.
 
 use crate::view::who;
+use arbiter_config::VERSION_COMMENT;
 use arbiter_core::time::Utc;
 use arbiter_proto::v1::GetPolicyReply;
-
-const BEGINNING: &str = "# policy version ";
 
 /// The export from which a file was made.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,7 +20,7 @@ impl<'a> Export<'a> {
         let answered = who(&policy.answered);
         let quality = if answered.linearizable { "linearizable" } else { "STALE" };
         format!(
-            "{BEGINNING}{}; view of {} at {}, {quality}",
+            "{VERSION_COMMENT}{}; view of {} at {}, {quality}",
             policy.version,
             answered.by,
             Utc(answered.wall_ms)
@@ -31,7 +30,7 @@ impl<'a> Export<'a> {
     /// People may have written their own comments above the line.
     pub fn of(text: &'a str) -> Option<Self> {
         text.lines().map(str::trim).find_map(|line| {
-            let (version, _) = line.strip_prefix(BEGINNING)?.split_once(';')?;
+            let (version, _) = line.strip_prefix(VERSION_COMMENT)?.split_once(';')?;
             Some(Self { version: version.parse().ok()?, line })
         })
     }

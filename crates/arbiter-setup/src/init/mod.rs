@@ -12,7 +12,7 @@ mod tokens;
 use anyhow::{Context, ensure};
 use arbiter_access::context::NewContext;
 use arbiter_access::{IdentityFolder, ListFile, Token, configuration, wall_clock};
-use arbiter_config::{Config, replace_file};
+use arbiter_config::{Config, VERSION_COMMENT, replace_file};
 use arbiter_core::time::Utc;
 use std::fs::DirBuilder;
 use std::io::Write;
@@ -86,6 +86,10 @@ impl Init {
         }
 
         let text = configuration::with_folder(&document.to_string(), Path::new(configuration::USUAL_FOLDER))?;
+        // With this line, `policy apply` refuses the file if it would undo a later change.
+        let text = format!(
+            "{VERSION_COMMENT}1; as `arbiterd init` wrote it. `arbiterctl policy show` has the active one\n{text}"
+        );
         let file = self.out.join(CONFIGURATION);
         write(&file, &text, 0o644).map(|()| file)
     }

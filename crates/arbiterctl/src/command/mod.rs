@@ -44,4 +44,5 @@ pub(crate) mod support_bundle;
 pub(crate) mod switchover;
 mod trials;
 pub(crate) mod tunnels;
+mod undoing;
 mod watch;

@@ -2,7 +2,7 @@
 
 use super::action::{Goal, Setback};
 use super::policy_file::{File, in_force};
-use super::preview;
+use super::{preview, undoing};
 use crate::cli::{ApplyArgs, PolicyChangeArgs};
 use crate::exit::Exit;
 use crate::export::Export;
@@ -39,23 +39,34 @@ pub(super) async fn run(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Resu
     }
 
     let mut origin = String::new();
+    let mut cautions = Vec::new();
     if let Some(export) = Export::of(&file.text) {
         // Two people can export within one second, and one can copy a file.
         let name = args.file.file_name().unwrap_or_default().to_string_lossy();
         origin = format!("{} in {name}", export.line).chars().take(ORIGIN_CHARS_MAX).collect();
-        let newer = last_edit.filter(|edit| edit.version > export.version && edit.origin != origin);
-        if let Some(newer) = newer.filter(|_| !diff.same && !args.change.force) {
-            return Err(outdated(&diff, &export, &newer));
+        if let Some(newer) = last_edit.filter(|edit| edit.version > export.version && edit.origin != origin) {
+            if !diff.same && !args.change.force {
+                return Err(outdated(&diff, &export, &newer));
+            }
+            cautions.extend(undoing::may_undo(&newer, &diff.changes));
         }
+    } else if let Some(edit) = last_edit {
+        if !args.change.force {
+            undoing::require_receiver(&diff.file, &file.policy, &diff.changes)?;
+        }
+        cautions.extend(undoing::may_undo(&edit, &diff.changes));
     }
 
-    NextPolicy { command, toml: file.text, origin, diff }.run(args.change, session).await
+    NextPolicy { command, toml: file.text, origin, diff }.run(args.change, cautions, session).await
 }
 
 fn outdated(diff: &PolicyDiff, export: &Export<'_>, newer: &PolicyEdit) -> Failure {
     let PolicyEdit { version, by, .. } = newer;
+    let lost = undoing::overwritten(&diff.changes)
+        .map(|names| format!(" (it overwrites {names})"))
+        .unwrap_or_default();
     let what = format!(
-        "{} was exported at version {}, and {by} has made version {version} since: this would undo that; nothing was changed",
+        "{} was made from version {}, and {by} has made version {version} since: this would undo that{lost}; nothing was changed",
         diff.file, export.version
     );
     Failure::new(Exit::Failed, what)
@@ -77,24 +88,34 @@ impl NextPolicy {
         Operation::ApplyPolicy(v1::ApplyPolicy { version: self.version(), toml, force, origin })
     }
 
-    /// A version without changes is not made.
-    pub async fn run(self, how: PolicyChangeArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+    /// A version without changes is not made. `cautions` are those that only the caller knows.
+    pub async fn run(
+        self,
+        how: PolicyChangeArgs,
+        mut cautions: Vec<String>,
+        session: &mut Session<'_, '_>,
+    ) -> Result<Exit, Failure> {
         if self.diff.same {
             session.show(&self.diff)?;
             return Ok(Exit::Ok);
         }
+
+        cautions.extend(undoing::cautions(&self.diff.changes));
         if how.dry_run {
             let change = preview::change(self.operation(how.force), session);
-            let answer = preview::ask(self.command, self.command, self.does(), change, session).await?;
+            let mut answer = preview::ask(self.command, self.command, self.does(), change, session).await?;
+            answer.cautions.extend(cautions);
             let exit = preview::exit(&answer);
             session.show(&PolicyDiff { preview: Some(answer), ..self.diff })?;
             return Ok(exit);
         }
 
+        let for_result = preview::show_cautions(&cautions, session);
         if !how.yes {
             self.confirm(session)?;
         }
-        let written = self.commit(how, session).await?;
+        let mut written = self.commit(how, session).await?;
+        written.says.extend(for_result);
         session.show(&written)?;
         Ok(Exit::Ok)
     }

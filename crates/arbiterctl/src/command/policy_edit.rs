@@ -2,6 +2,7 @@
 
 use super::policy_apply::NextPolicy;
 use super::policy_file::{File, in_force, parsed};
+use super::undoing::{self, Since};
 use crate::cli::PolicyChangeArgs;
 use crate::client::Admin;
 use crate::exit::Exit;
@@ -65,7 +66,9 @@ async fn apply_edited(
 
     let mut diff = file.against(active)?;
     diff.file = "your edit".to_owned();
-    NextPolicy { command: EDIT, toml: file.text, origin: String::new(), diff }.run(how, session).await
+    NextPolicy { command: EDIT, toml: file.text, origin: String::new(), diff }
+        .run(how, Vec::new(), session)
+        .await
 }
 
 /// The variable can have arguments, as in `code --wait`.
@@ -90,7 +93,13 @@ pub(super) async fn roll_back(how: PolicyChangeArgs, session: &mut Session<'_, '
         return Err(Failure::new(Exit::Failed, "the cluster knows no earlier policy; nothing was changed")
             .hint("it keeps one from the first change after all nodes are upgraded. `arbiterctl restore` takes one from a backup"));
     };
-    let file = File::of(format!("the policy from before version {} of {}", edit.version, edit.by), toml)?;
+    let name = format!("the policy from before version {} of {}", edit.version, edit.by);
+    let mut previous = File::of(name.clone(), toml)?.policy;
+    let kept =
+        undoing::keep_replacements(command, &mut previous, Since::EditBy(&edit.by), &active, session).await?;
+    let cautions = kept.iter().map(|what| format!("{what} came later, and stays")).collect();
+
+    let file = File::of(name, arbiter_config::render_policy(&previous))?;
     let diff = file.against(active)?;
-    NextPolicy { command, toml: file.text, origin: String::new(), diff }.run(how, session).await
+    NextPolicy { command, toml: file.text, origin: String::new(), diff }.run(how, cautions, session).await
 }

@@ -37,7 +37,7 @@ pub(super) fn parsed(current: &GetPolicyReply) -> Result<Policy, Failure> {
 pub(super) struct File {
     name: String,
     pub text: String,
-    policy: Policy,
+    pub policy: Policy,
     warnings: Vec<String>,
 }
 

@@ -1,5 +1,6 @@
 //! `restore FILE`: restores the policy and the overrides from a backup, step by step.
 
+use super::undoing::{self, Since};
 use super::{backup_file, policy_file, preview};
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;
@@ -9,7 +10,9 @@ use crate::view::{self, who};
 use arbiter_core::policy::Policy;
 use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{self, Backup, RestoreStep, Restored, RouteOverride};
+use arbiter_proto::v1::{
+    self, Backup, Change, GetPolicyReply, PolicyEdit, RestoreStep, Restored, RouteOverride,
+};
 use std::path::Path;
 
 struct Step {
@@ -33,7 +36,16 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
         backup.toml = with_name(backup.toml, &now.cluster);
         policy_file = policy_of(&backup.toml)?;
     }
-    let difference = policy_file.against(policy_file::in_force(name, session).await?)?;
+
+    let active = policy_file::in_force(name, session).await?;
+    let kept = keep_later_changes(&mut policy_file.policy, &backup, &active, session).await?;
+    if !kept.is_empty() {
+        backup.toml = arbiter_config::render_policy(&policy_file.policy);
+    }
+    let last_edit = active.edit.clone();
+    let difference = policy_file.against(active)?;
+    show_cautions(last_edit, &difference.changes, session);
+
     let applied = (!difference.same).then(|| difference.policy_version.saturating_add(1));
     let steps = steps(&backup, &now, applied);
     check_policy(name, &steps, session).await?;
@@ -44,7 +56,7 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
         taken_wall_ms: who(&backup.answered).wall_ms,
         steps: steps.iter().map(|step| RestoreStep { does: step.does.clone(), index: None }).collect(),
         changes: difference.changes,
-        stays: stays(&backup, &now),
+        stays: [kept, stays(&backup, &now)].concat(),
         dry_run: args.dry_run,
     };
     if args.dry_run || steps.is_empty() {
@@ -77,6 +89,27 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
     }
     session.show(&view)?;
     Ok(Exit::Ok)
+}
+
+/// Gives the backup's policy the receivers and the instances that have come since. Returns them in words.
+async fn keep_later_changes(
+    policy: &mut Policy,
+    backup: &Backup,
+    active: &GetPolicyReply,
+    session: &mut Session<'_, '_>,
+) -> Result<Vec<String>, Failure> {
+    let since = Since::WallMs(who(&backup.answered).wall_ms);
+    let mut kept = undoing::keep_replacements("restore", policy, since, active, session).await?;
+    kept.extend(undoing::keep_receivers(policy, &policy_file::parsed(active)?));
+    Ok(kept)
+}
+
+/// Before the question. The result lists all changes, also in JSON.
+fn show_cautions(last_edit: Option<PolicyEdit>, changes: &[Change], session: &mut Session<'_, '_>) {
+    let undone = last_edit.and_then(|edit| undoing::may_undo(&edit, changes));
+    for caution in undone.into_iter().chain(undoing::cautions(changes)) {
+        session.progress(&format!("caution: {caution}"));
+    }
 }
 
 /// Asks the leader before the first step. Otherwise a refused policy would leave the cluster paused, and a dry run would not show it.

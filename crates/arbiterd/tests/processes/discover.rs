@@ -119,6 +119,10 @@ async fn init(ec2: &EndpointHandle, line: &str) -> (Option<i32>, String, Option<
 
     let file = folder.path().join("cluster.toml");
     let text = std::fs::read_to_string(&file).ok();
+    assert!(
+        text.iter().all(|text| text.starts_with("# policy version 1;")),
+        "`policy apply` needs this line"
+    );
     (code, errors, text.map(|text| arbiter_config::parse_new_policy(&file, &text).unwrap().0))
 }
 

@@ -84,6 +84,8 @@ mod tls;
 #[cfg(test)]
 mod trials;
 #[cfg(test)]
+mod untouched;
+#[cfg(test)]
 mod upgrade;
 #[cfg(test)]
 mod work_done;
