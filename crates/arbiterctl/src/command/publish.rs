@@ -6,7 +6,7 @@
 use crate::cli::PublishArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use arbiter_tls::{Files, certificates};
+use arbiter_tls::{Files, SECONDS_PER_DAY, Seen, certificates, days, wall_seconds};
 use std::io::ErrorKind;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -30,6 +30,9 @@ const FILES: &[&str] = &[
 
 const AUTHORITY: &str = "ca.crt";
 
+/// Nodes warn of their certificates from then on, too.
+const WARN_BEFORE_SECONDS: u64 = 30 * SECONDS_PER_DAY;
+
 /// Stores all files, and returns what to print.
 pub(super) fn publish(args: &PublishArgs) -> Result<String, Failure> {
     if let Some(missing) = FILES.iter().find(|file| !args.folder.join(file).is_file()) {
@@ -37,13 +40,15 @@ pub(super) fn publish(args: &PublishArgs) -> Result<String, Failure> {
         return Err(Failure::new(Exit::Failed, what).hint(creation(missing, args)));
     }
     check_cluster(args)?;
+    let warnings = check_expiry(args)?;
+
     let mut text = String::new();
     for file in FILES {
         let parameter = format!("/route-arbiter/{}/{file}", args.stack);
         put(&args.folder, file, &parameter)?;
         text += &format!("{parameter}\n");
     }
-    Ok(text + "The nodes of the stack read these SSM parameters at their first boot.\n")
+    Ok(text + "The nodes of the stack read these SSM parameters at their first boot.\n" + &warnings)
 }
 
 /// The command that creates a file.
@@ -63,22 +68,67 @@ fn creation(file: &str, args: &PublishArgs) -> String {
 /// whose it is.
 fn check_cluster(args: &PublishArgs) -> Result<(), Failure> {
     let path = args.folder.join(AUTHORITY);
-    let wrong =
-        |why: String| Failure::new(Exit::Failed, format!("{}: {why}; nothing was published", path.display()));
-    let bytes = std::fs::read(&path).map_err(|error| wrong(error.to_string()))?;
-    let pem =
-        Files::certificates_in(&path, &bytes).map_err(|problem| wrong(problem.what).hint(problem.help))?;
-    let clusters: Vec<_> = certificates(pem.as_bytes())
-        .map_err(wrong)?
-        .into_iter()
-        .filter_map(|seen| seen.authority_of)
-        .collect();
+    let clusters: Vec<_> =
+        read_certificates(&path)?.into_iter().filter_map(|seen| seen.authority_of).collect();
     if clusters.is_empty() || clusters.contains(&args.stack) {
         return Ok(());
     }
     let why = format!("it is the CA of `{}`, not of `{}`", clusters.join("`, `"), args.stack);
-    Err(wrong(why)
+    Err(unusable(&path, &why)
         .hint("give the stack the name of the cluster, or select another directory with `--folder`"))
+}
+
+/// Refuses certificates with which a new instance could not boot. Returns a line for each that expires soon. Nodes accept a CA that
+/// has expired.
+fn check_expiry(args: &PublishArgs) -> Result<String, Failure> {
+    let now = wall_seconds();
+    let mut expired = Vec::new();
+    let mut hints = Vec::new();
+    let mut warnings = String::new();
+    for file in FILES.iter().filter(|file| file.ends_with(".crt")) {
+        let path = args.folder.join(file);
+        let Some(end) = read_certificates(&path)?.iter().map(|seen| seen.not_after).min() else { continue };
+        let state = match end.checked_sub(now) {
+            Some(WARN_BEFORE_SECONDS..) => continue,
+            Some(left) => format!("{} expires in {}", path.display(), days(left)),
+            None => format!("{} expired {} ago", path.display(), days(now - end)),
+        };
+
+        if *file == AUTHORITY {
+            warnings += &format!(
+                "warning: {state}: replace the CA, because it can't renew certificates beyond its own end\n"
+            );
+        } else if end < now {
+            expired.push(state);
+            hints.push(renewal(file, args));
+        } else {
+            warnings += &format!("warning: {state}: {}. Then publish again\n", renewal(file, args));
+        }
+    }
+
+    if expired.is_empty() {
+        return Ok(warnings);
+    }
+    Err(Failure {
+        hints,
+        ..Failure::new(Exit::Failed, format!("{}; nothing was published", expired.join(", ")))
+    })
+}
+
+fn renewal(file: &str, args: &PublishArgs) -> String {
+    let who = file.trim_end_matches(".crt").replacen('-', "/", 1);
+    format!("`arbiterctl pki renew {who} --folder {}` renews it", args.folder.display())
+}
+
+fn read_certificates(path: &Path) -> Result<Vec<Seen>, Failure> {
+    let bytes = std::fs::read(path).map_err(|error| unusable(path, &error.to_string()))?;
+    let pem = Files::certificates_in(path, &bytes)
+        .map_err(|problem| unusable(path, &problem.what).hint(problem.help))?;
+    certificates(pem.as_bytes()).map_err(|why| unusable(path, &why))
+}
+
+fn unusable(path: &Path, why: &str) -> Failure {
+    Failure::new(Exit::Failed, format!("{}: {why}; nothing was published", path.display()))
 }
 
 fn put(folder: &Path, file: &str, parameter: &str) -> Result<(), Failure> {

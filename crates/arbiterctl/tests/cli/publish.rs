@@ -1,6 +1,8 @@
 //! `pki publish`, with a simulated AWS CLI.
 
 use crate::run::{Ran, command, ran};
+use arbiter_pki::{Folder, Validity};
+use arbiter_tls::{Identity, Role, SECONDS_PER_DAY, wall_seconds};
 use std::path::Path;
 
 fn run(folder: &Path, arguments: &[&str]) -> Ran {
@@ -80,4 +82,26 @@ fn without_the_aws_cli_or_its_permission_the_message_says_what_to_do() {
     std::fs::remove_file(folder.path().join("bin/aws")).unwrap();
     let missing = run(folder.path(), &["pki", "publish", "vpn"]);
     assert!(missing.code == 1 && missing.err.contains("sudo apt install awscli"), "{missing:?}");
+}
+
+#[test]
+fn an_expired_certificate_is_refused_and_one_that_expires_soon_is_named() {
+    let folder = prepared();
+    let boot = Identity::person("vpn", Role::Viewer, "boot");
+    let expired = Validity { not_before: 0, not_after: wall_seconds() - 3 * SECONDS_PER_DAY };
+    Folder::at(folder.path().join("pki")).renew(&boot, expired).unwrap();
+
+    let refused = run(folder.path(), &["pki", "publish", "vpn"]);
+    assert!(
+        refused.code == 1 && refused.err.contains("pki/viewer-boot.crt expired 3 days ago"),
+        "{refused:?}"
+    );
+    assert!(refused.err.contains("`arbiterctl pki renew viewer/boot --folder pki`"), "{refused:?}");
+    assert!(!folder.path().join("calls").exists());
+
+    assert_eq!(run(folder.path(), &["pki", "renew", "viewer/boot", "--days", "9"]).code, 0);
+    for output in ["table", "json"] {
+        let warned = run(folder.path(), &["pki", "publish", "vpn", "-o", output]);
+        assert!(warned.code == 0 && warned.out.contains("pki/viewer-boot.crt expires in"), "{warned:?}");
+    }
 }
