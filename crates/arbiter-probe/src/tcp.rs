@@ -18,7 +18,7 @@ pub(crate) struct TcpSpec {
     pub(crate) interface: Option<String>,
 }
 
-/// Opens a connection and closes it.
+/// Begins a connection, and resets it when the target has answered.
 ///
 /// A refused connection is a loss: the host may be alive, but the probe tests the service. For the host alone use ICMP.
 pub(crate) async fn connect(spec: &TcpSpec, listen_ms: u64) -> ProbeOutcome {
@@ -42,8 +42,8 @@ pub(crate) async fn connect(spec: &TcpSpec, listen_ms: u64) -> ProbeOutcome {
         }
         Ok(Ok(stream)) => {
             let rtt = started.elapsed();
-            // Closed by a reset. At ten probes per second a normal close would occupy each port for a minute. If this
-            // fails, the close is a normal one.
+            // A normal close would complete the handshake, and occupy the port for a minute. If this fails, the close is
+            // a normal one.
             let _ = SockRef::from(&stream).set_linger(Some(Duration::ZERO));
             ProbeOutcome::answered_after(rtt)
         }
@@ -53,6 +53,9 @@ pub(crate) async fn connect(spec: &TcpSpec, listen_ms: u64) -> ProbeOutcome {
 fn open(spec: &TcpSpec, place: SocketAddr) -> io::Result<TcpSocket> {
     let socket = Socket::new(Domain::for_address(place), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_nonblocking(true)?;
+    // The kernel holds back the last ACK of the handshake, and the reset comes first. So the service never gets a connection: sshd would
+    // start a process for each, log it, and in the end refuse this host.
+    socket.set_tcp_quickack(false)?;
     if let Some(interface) = &spec.interface {
         socket.bind_device(Some(interface.as_bytes()))?;
     }

@@ -170,8 +170,8 @@ impl OwnPackets {
             let [sent, received] = states.get(&probe.id).map_or([0; 2], |status| status.packets);
             match probe.kind {
                 ProbeKind::Bfd => own.lag += 500 / probe.interval_ms.max(1),
-                // After the answer, it completes the handshake and resets the connection.
-                ProbeKind::Tcp { .. } => own.sent += 2 * received,
+                // After the answer, it resets the connection.
+                ProbeKind::Tcp { .. } => own.sent += received,
                 _ => {}
             }
             own.sent += sent;

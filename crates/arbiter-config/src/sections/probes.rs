@@ -1,6 +1,7 @@
 //! `[[probe]]`: what is checked, by which nodes and how.
 
 use super::nodes::Names;
+use crate::context::Context;
 use crate::keys::{Holds::*, Key, keys};
 use crate::profile::Profile;
 use crate::reader::Table;
@@ -8,6 +9,7 @@ use crate::writer::Page;
 use arbiter_core::choice;
 use arbiter_core::ids::{NodeId, ProbeId};
 use arbiter_core::policy::{Choice, PING_BYTES_MAX, Policy, Probe, ProbeKind, ProbeRole, Subject};
+use arbiter_core::probe::BURST_FACTOR;
 use std::net::{IpAddr, Ipv4Addr};
 
 keys! {
@@ -54,16 +56,27 @@ keys! {
     ROLE = Key::word::<ProbeRole>("role");
 }
 
-/// The defaults of a BFD session, where they differ. `arbiter_bfd` has the reasons.
-const fn of_bfd(profile: Profile) -> [(&'static str, u64); 2] {
-    [("interval_ms", 50), ("fall", if matches!(profile, Profile::Fast) { 4 } else { 5 })]
+/// Each TCP probe costs its target a handshake, and each firewall on the way a session and often a line in its log. After a loss there are
+/// five times as many.
+const TCP_INTERVAL_MS: u64 = 1_000;
+
+/// The defaults of a kind, where they differ from those of a ping. `arbiter_bfd` has the reasons for its own.
+const fn defaults_of(kind: &ProbeKind, profile: Profile) -> &'static [(&'static str, u64)] {
+    match (kind, profile) {
+        (ProbeKind::Bfd, Profile::Normal) => &[("interval_ms", 50), ("fall", 5)],
+        (ProbeKind::Bfd, Profile::Fast) => &[("interval_ms", 50), ("fall", 4)],
+        (ProbeKind::Tcp { .. }, _) => &[("interval_ms", TCP_INTERVAL_MS), ("fall", 2)],
+        _ => &[],
+    }
 }
 
 pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Profile) -> Vec<Probe> {
     let (section, mut probes) = (section(), Vec::new());
     for (i, raw) in root.tables("probe").into_iter().enumerate() {
         let mut table = Table::open(root.context, raw, &section, &format!("probes[{i}]"));
-        probes.push(probe(&mut table, names, policy, profile));
+        let probe = probe(&mut table, names, policy, profile);
+        warn_of_flood(root.context, &probe, i);
+        probes.push(probe);
     }
     probes
 }
@@ -98,15 +111,35 @@ fn probe(table: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Pro
         interface: table.text(INTERFACE).map(str::to_owned),
     };
     table.numbers(Probe::NUMBERS, profile, &mut probe);
-    if probe.kind == ProbeKind::Bfd {
-        for number in Probe::NUMBERS {
-            let own = of_bfd(profile).into_iter().find(|(field, _)| *field == number.field);
-            if let Some((_, default)) = own.filter(|_| !table.has(Key::of(number))) {
-                (number.set)(&mut probe, default);
-            }
+    for number in Probe::NUMBERS {
+        let own = defaults_of(&probe.kind, profile).iter().find(|(field, _)| *field == number.field);
+        if let Some((_, default)) = own
+            && !table.has(Key::of(number))
+        {
+            (number.set)(&mut probe, *default);
         }
     }
     probe
+}
+
+/// `policy show` writes out the interval of a ping, and it stays there when somebody changes the kind.
+fn warn_of_flood(context: &mut Context, probe: &Probe, i: usize) {
+    let ProbeKind::Tcp { port } = probe.kind else { return };
+    if !(1..TCP_INTERVAL_MS).contains(&probe.interval_ms)
+        || probe.targets().all(|target| target.is_loopback())
+    {
+        return;
+    }
+
+    let rate = 1_000_u64.div_ceil(probe.interval_ms);
+    context.warning_at(
+        &format!("probes[{i}].interval_ms"),
+        format!(
+            "this makes {rate} TCP handshakes a second with port {port}, and {} after a loss",
+            rate * BURST_FACTOR
+        ),
+        "leave out `interval`, and let a ping detect failures fast".to_owned(),
+    );
 }
 
 fn targets(table: &mut Table<'_, '_>) -> Vec<IpAddr> {
@@ -215,7 +248,8 @@ choice! {
     enum Kind {
         /// A ping (ICMP or ICMPv6 echo).
         Icmp = "icmp",
-        /// A TCP connection, which is closed at once.
+        /// A TCP handshake, which is reset before the service sees a connection. `interval` is 1 s by default, and `fall` 2, with any
+        /// profile. So keep a ping beside it for a fast failover.
         Tcp = "tcp",
         /// Asks strongSwan on the observer's own host whether a child SA with the target is installed. It sends no packets. Only for
         /// paths.

@@ -213,3 +213,25 @@ fn failback_can_be_switched_off() {
     assert_eq!(read(&arbiter_config::with_policy(path, example, &manual).unwrap()), manual);
     assert!(arbiter_core::compat::feature::too_new(&manual, 7).is_some());
 }
+
+#[test]
+fn a_ping_that_becomes_a_tcp_probe_slows_down_or_gets_a_warning() {
+    let example = std::fs::read_to_string(EXAMPLE).unwrap();
+    let tcp =
+        example.replacen("kind = \"icmp\"", "kind = \"tcp\"", 1).replacen("# port = 22", "port = 22", 1);
+    let tcp =
+        tcp.replacen("\nsize =", "\n# size =", 1).replacen("\ndont_fragment =", "\n# dont_fragment =", 1);
+    let read = |text: &str| {
+        let (policy, warnings) = arbiter_config::parse_new_policy(Path::new(EXAMPLE), text).unwrap();
+        let warnings: Vec<String> = warnings.into_iter().map(|warning| warning.message).collect();
+        (policy.probes[0].interval_ms, policy.probes[1].interval_ms, warnings.concat())
+    };
+
+    assert_eq!(read(&tcp), (1_000, 100, String::new()));
+    assert_eq!(read(&tcp.replace("profile = \"normal\"", "profile = \"fast\"")).0, 1_000);
+    let warning = "this makes 10 TCP handshakes a second with port 22, and 50 after a loss";
+    assert_eq!(
+        read(&tcp.replacen("# interval = \"100ms\"", "interval = \"100ms\"", 1)),
+        (100, 100, warning.to_owned())
+    );
+}

@@ -94,3 +94,16 @@ async fn on_its_own_thread_it_works_while_this_one_is_blocked_and_ends_when_drop
     // The sender of transitions is dropped with the prober.
     while transitions.changed().await.is_ok() {}
 }
+
+/// A host that stalls for 200 ms between the answer and the reset completes that one handshake.
+#[tokio::test]
+async fn the_service_gets_no_connections() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let prober = prober();
+    prober.set_probes(vec![tcp("ssh", listener.local_addr().unwrap())]);
+
+    until(&prober, "ten answers", || status(&prober, "ssh").packets[1] >= 10).await;
+    let connections = listener.incoming().map_while(Result::ok).count();
+    assert!(connections < 3, "{connections}");
+}
