@@ -13,6 +13,7 @@ mod line_limits;
 mod local;
 mod log;
 mod networks;
+mod node_routes;
 mod nodes;
 mod numbers;
 mod own_targets;
@@ -210,6 +211,7 @@ impl Document {
             subnets.add_to(&mut policy);
         }
         own_targets::check(root.context, &policy, &nodes, &tunnels);
+        node_routes::check(root.context, &policy, &nodes);
         let tls = tls::read(&mut root);
         if purpose == Use::Node {
             site::needs_follow_section(&mut root, &policy);

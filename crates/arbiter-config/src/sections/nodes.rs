@@ -16,7 +16,7 @@ use std::path::PathBuf;
 keys! {
     /// A host that runs `arbiterd`. Use an odd number, from 3 to 9, and no zone with a majority: if that zone fails, failover stops.
     "[[node]]";
-    /// The node's Raft id, from 1. Never use the id of a removed node again.
+    /// The node's Raft id, from 1. The cluster refuses the id of a removed node.
     ID = Key::integer("id", 1).required();
     /// The node's name in this file and on the command line: letters, digits, `.`, `_` and `-`.
     NAME = Key::new("name", Text, "strongswan-1").required();
@@ -31,8 +31,8 @@ keys! {
     /// Whether the cluster may stop and start this witness if it fails. It needs a `[[probe]]`. Without `instance`, the leader finds that
     /// by `interface`, or else by the target of the probe.
     REMEDIATE = Key::flag("remediate", true).or("`true` with `instance`, otherwise `false`");
-    /// The address at which other nodes and clients reach this node, `host:port`. Use one that they do not reach over the routes that
-    /// Route Arbiter moves.
+    /// The address at which other nodes and clients reach this node, `host:port`. An address in the destination of a route gets a
+    /// warning: the node would be cut off when that route fails.
     ADDRESS = Key::new("address", Form("a host and a port"), "172.16.1.157:7400").required();
     /// The address at which the node listens for other nodes and clients. Set it if the host itself has another address than `address`,
     /// for example behind NAT. `[::]` means all addresses, also those of IPv4.
@@ -40,8 +40,8 @@ keys! {
     /// The address of the status page, the metrics and the health checks. They are read-only, without TLS or password: use a loopback
     /// address, or one that only your monitoring reaches.
     HTTP = Key::new("http", Form("an IP address and a port"), "127.0.0.1:7480");
-    /// The data directory, with Raft's log and state. A relative path starts at the directory of this file. Never copy the data directory to
-    /// another node, and never restore an old copy.
+    /// The data directory, with Raft's log and state. A relative path starts at the directory of this file. The cluster refuses a copy from
+    /// another node, and an old copy that it can tell from the present one.
     DATA_DIR = Key::new("data_dir", Text, "/var/lib/route-arbiter").or_this();
     /// Other addresses at which *this* node reaches other nodes, `host:port`, for example through a relay or NAT. A node that is not
     /// listed is reached at its `address`.

@@ -70,7 +70,7 @@ fn the_fast_profile_changes_only_keys_that_are_not_in_the_file() {
     assert_eq!((config.raft.heartbeat_interval_ms, config.policy.timing.report_stale_after_ms), (100, 120));
     let numbers =
         |config: &Config, i: usize| (config.policy.probes[i].interval_ms, config.policy.probes[i].fall);
-    assert_eq!((numbers(&config, 0), numbers(&config, 1)), ((100, 2), (20, 4)), "the first names its own");
+    assert_eq!((numbers(&config, 0), numbers(&config, 1)), ((20, 2), (20, 4)), "the first names its `fall`");
     assert_eq!(loaded(&fast).policy.timing, Timing::default());
 }
 
@@ -228,10 +228,23 @@ fn a_ping_that_becomes_a_tcp_probe_slows_down_or_gets_a_warning() {
     };
 
     assert_eq!(read(&tcp), (1_000, 100, String::new()));
-    assert_eq!(read(&tcp.replace("profile = \"normal\"", "profile = \"fast\"")).0, 1_000);
+    assert_eq!(read(&tcp.replace("# profile = \"fast\"", "profile = \"fast\"")).0, 1_000);
     let warning = "this makes 10 TCP handshakes a second with port 22, and 50 after a loss";
     assert_eq!(
         read(&tcp.replacen("# interval = \"100ms\"", "interval = \"100ms\"", 1)),
         (100, 100, warning.to_owned())
     );
+}
+
+#[test]
+fn a_node_behind_a_route_of_the_policy_gets_a_warning() {
+    let example = std::fs::read_to_string(EXAMPLE).unwrap();
+    let warnings = |text: &str| arbiter_config::parse(Path::new(EXAMPLE), text, "witness").unwrap().warnings;
+
+    let at_site = warnings(&example.replace("172.16.5.10:7400", "10.10.5.10:7400"));
+    assert!(
+        at_site.len() == 1 && at_site[0].to_string().contains("address = \"10.10.5.10:7400\""),
+        "{at_site:?}"
+    );
+    assert_eq!(warnings(&example.replace("10.10.0.0/16", "172.16.0.0/12")), []);
 }
