@@ -12,9 +12,9 @@ use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, NewPolicy, Operation, PolicyRollback, Refusal};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{LogIndex, NodeId};
-use arbiter_core::policy::{Policy, Probe, Subject};
+use arbiter_core::policy::{Policy, Probe, Subject, Target};
 use arbiter_core::probe::ProbeTiming;
-use arbiter_core::state::{ClusterState, PolicyTrial};
+use arbiter_core::state::{ClusterState, Event, PolicyTrial};
 use arbiter_core::words::name_list;
 use probes::RequiredProbes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -184,9 +184,29 @@ impl Progress {
     }
 }
 
+/// The trial is about its probes, so a gateway that was replaced meanwhile stays replaced.
+fn fallback_with_replacements(trial: &PolicyTrial, state: &ClusterState) -> Policy {
+    let mut policy = Policy::clone(&trial.fallback);
+    for entry in state.history.iter().filter(|entry| entry.index > trial.began) {
+        let Event::Operated { operation: Operation::ReplaceGateway { gateway, instance, interface }, .. } =
+            &entry.event
+        else {
+            continue;
+        };
+        let Some(replaced) = policy.gateways.iter_mut().find(|known| known.id == *gateway) else { continue };
+
+        replaced.instance = instance.clone();
+        let old = Target::Interface(std::mem::replace(&mut replaced.interface, interface.clone()));
+        for path in policy.paths.iter_mut().filter(|path| path.target == old) {
+            path.target = Target::Interface(interface.clone());
+        }
+    }
+    policy
+}
+
 async fn end(control: &Control, state: &ClusterState, trial: &PolicyTrial, unanswered: &[String]) {
     let rollback = (!unanswered.is_empty()).then(|| {
-        let policy = with_successors(Policy::clone(&trial.fallback), state);
+        let policy = with_successors(fallback_with_replacements(trial, state), state);
         Box::new(PolicyRollback { policy, why: name_list(unanswered.iter().map(String::as_str), NAMED) })
     });
 

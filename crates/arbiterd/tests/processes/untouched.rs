@@ -5,6 +5,8 @@ use crate::cluster::{Cluster, ONE, Person, TWO};
 use crate::joining::joined;
 use arbiter_config::RenderedTable;
 use arbiter_lab::world::{Act, Interface};
+use arbiter_proto::v1::operate_request::Operation;
+use arbiter_proto::v1::{ApplyPolicy, StatusReply};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
@@ -193,4 +195,28 @@ async fn a_restore_keeps_later_receivers_and_instances_and_names_what_it_undoes(
     assert!(restored.err.contains("overwrites `freeze_moves` of [timing]"), "{restored:?}");
     restored.says(0, "still in force: the receiver `chat-11`");
     assert_eq!(site.policy().await, expected);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_trial_keeps_the_replacement_that_came_during_it() {
+    let mut site = Installation::new().await;
+    let (version, right) = site.cluster.policy(ONE).await;
+    let port = site.cluster.addresses.tunnels[0].port();
+    let toml = right.replace(&format!("port = {port}\n"), "port = 9\n");
+    // The trial of so slow a probe lasts long enough for the replacement.
+    let toml = toml.replace("rise = 3", "rise = 50");
+    site.cluster
+        .accepted(
+            ONE,
+            Operation::ApplyPolicy(ApplyPolicy { version: version + 1, toml, ..Default::default() }),
+        )
+        .await;
+
+    site.replace().await;
+    let has_ended =
+        |status: &StatusReply| status.policy_edit.as_ref().is_some_and(|edit| edit.rolled_back.is_some());
+    site.cluster.until_status(ONE, "the rollback", has_ended).await;
+
+    let changed = differing(&keys_of(&right), &site.policy().await);
+    assert_eq!(changed, ["instance", "interface"].map(|key| format!("[[gateway]] {TWO} {key}")).into());
 }
