@@ -105,6 +105,7 @@ impl Preflight {
         alarms.extend(unprobed_sites::on_this_host(self.me, policy));
         alarms.extend(of_strongswan(self.me, policy).await);
         alarms.extend(shared_tunnels::examine(self.me, policy).await);
+        alarms.extend(arbiter_setup::tunnels::preflight(self.me, policy));
         if self.is_reachable {
             alarms.extend(not_forwarding(self.me, policy, forwarding_preflight));
         }
