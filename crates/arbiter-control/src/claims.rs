@@ -3,57 +3,66 @@
 //! Nothing waits for this. A failover is planned and made whether or not a tag can be written.
 
 use crate::compat;
-use crate::proposals::{Proposals, Proposer};
-use crate::tasks::EntryKind;
-use arbiter_core::command::Command;
+use crate::tasks::Tasks;
+use arbiter_core::command::Record;
 use arbiter_core::ids::LogIndex;
-use arbiter_core::ownership::{Duties, OwnerTags, Owners, WriteResult};
+use arbiter_core::ownership::{Duties, OwnerTags, Owners, TagWrite, WriteResult};
 use arbiter_core::plan::Situation;
 use arbiter_core::state::{BATCH_LIMIT, ClusterState};
 use arbiter_core::time::MonoMs;
+use std::collections::VecDeque;
 
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     pub owners: Owners,
-    is_writing: bool,
-    /// The log entry at which nothing was due. Only a read, a write or another entry can change that.
-    idle_at: Option<LogIndex>,
+    /// The newest log entry when `due` was found. `None` if a read has outdated it.
+    found_at: Option<LogIndex>,
+    due: VecDeque<TagWrite>,
+    /// The table whose tag is being written.
+    writing: Option<String>,
 }
 
 impl Claims {
     pub fn read_ended(&mut self, tags: &OwnerTags, state: &ClusterState, started: MonoMs) {
         self.owners.note_read(tags, state, started);
-        self.idle_at = None;
+        self.found_at = None;
     }
 
-    pub fn write_ended(&mut self, table: &str, result: WriteResult, now: MonoMs) {
+    pub fn write_ended(&mut self, result: WriteResult, now: MonoMs) {
+        let Some(table) = self.writing.take() else { return };
         if let WriteResult::Refused(why) = &result {
             tracing::warn!(table, why, "the cluster's claim could not be written");
         }
-        self.owners.note_write(table, result, now);
-        self.is_writing = false;
+
+        self.due.retain(|write| write.table != table);
+        self.owners.note_write(&table, result, now);
     }
 
-    /// Begins what is due.
-    pub fn keep(&mut self, situation: &Situation<'_>, proposals: &mut Proposals, by: &mut Proposer<'_>) {
-        let applied = by.state.applied.index;
-        if self.is_writing || self.idle_at == Some(applied) || !compat::records_claims(by.state) {
-            return;
+    /// Finds the writes that are due, and returns the new claims to record. Only a read or a log entry can change these.
+    pub fn plan(&mut self, situation: &Situation<'_>, now: MonoMs) -> Vec<Record> {
+        let state = situation.state;
+        if self.found_at == Some(state.applied.index) || !compat::records_claims(state) {
+            return Vec::new();
         }
 
         let Duties { mut records, writes } =
-            self.owners.duties(by.state, |route| situation.can_move(&route.id), by.now);
-        self.idle_at = (records.is_empty() && writes.is_empty()).then_some(applied);
+            self.owners.duties(state, |route| situation.can_move(&route.id), now);
+        self.found_at = Some(state.applied.index);
+        self.due = writes.into();
 
-        if !records.is_empty() {
-            let stamp = by.stamp();
-            records.truncate(BATCH_LIMIT);
-            proposals.propose(EntryKind::Claims, by.tasks, by.now, || Command::Records { stamp, records });
+        records.truncate(BATCH_LIMIT);
+        records
+    }
+
+    /// Begins the next write, unless one is under way.
+    pub fn write_next(&mut self, state: &ClusterState, tasks: &mut Tasks) {
+        if self.writing.is_some() || self.found_at != Some(state.applied.index) {
+            return;
         }
-        if let Some(write) = writes.into_iter().next() {
-            tracing::info!(table = write.table, value = write.value, "writing the cluster's claim");
-            self.is_writing = true;
-            by.tasks.write_owner_tag(write);
-        }
+        let Some(write) = self.due.pop_front() else { return };
+
+        tracing::info!(table = write.table, value = write.value, "writing the cluster's claim");
+        self.writing = Some(write.table.clone());
+        tasks.write_owner_tag(write);
     }
 }

@@ -96,6 +96,14 @@ impl Proposals {
         tasks.propose(AnswerTo::Leader { kind, number }, command(), now);
     }
 
+    /// The same for an entry with these records, if there are any.
+    pub fn propose_records(&mut self, kind: EntryKind, records: Vec<Record>, by: &mut Proposer<'_>) {
+        if !records.is_empty() {
+            let stamp = by.stamp();
+            self.propose(kind, by.tasks, by.now, || Command::Records { stamp, records });
+        }
+    }
+
     /// Handles the answer to a proposal. Returns false for a proposal of an earlier tenure, for which nothing waits.
     pub fn answered(&mut self, kind: EntryKind, number: u64, result: &Proposed, now: MonoMs) -> bool {
         let never_ends =

@@ -37,6 +37,9 @@ const PROPOSE_LIMIT: Duration = Duration::from_millis(PROPOSE_TIMEOUT_MS + 1_000
 /// and only this limit ends one that hangs. A dry run makes two calls, so the limit is twice the longest timeout of a call.
 const LIMIT: Duration = Duration::from_secs(10);
 
+/// EC2 takes ten writes of tags a second. Those that fail at once must not follow each other faster either.
+const TAG_WRITES_APART: Duration = Duration::from_millis(100);
+
 /// The maximum number of operators' commands in progress. It is half the number of proposals that Raft accepts at a time.
 pub(crate) const REQUESTS_LIMIT: usize = 64;
 
@@ -140,10 +143,7 @@ pub(crate) enum Event {
         policy: Arc<Policy>,
         result: Result<Observation, ProviderError>,
     },
-    TagWritten {
-        table: String,
-        result: WriteResult,
-    },
+    TagWritten(WriteResult),
     DryRunEnded {
         instance: InstanceId,
         /// `None` if there was no answer in time.
@@ -234,8 +234,9 @@ impl Tasks {
     pub fn write_owner_tag(&mut self, write: TagWrite) {
         let provider = Arc::clone(&self.ports.provider);
         self.start(async move {
-            let result = limited(provider.write_owner_tag(&write)).await.unwrap_or(WriteResult::Failed);
-            Event::TagWritten { table: write.table, result }
+            let (result, ()) =
+                tokio::join!(limited(provider.write_owner_tag(&write)), tokio::time::sleep(TAG_WRITES_APART));
+            Event::TagWritten(result.unwrap_or(WriteResult::Failed))
         });
     }
 

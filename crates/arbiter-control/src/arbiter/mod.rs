@@ -147,6 +147,7 @@ impl Arbiter {
         }
         if self.leadership.may_act(&self.observed, now) {
             self.act(now);
+            self.observed.claims.write_next(&self.observed.state, &mut self.tasks);
         }
         self.examine_when_due(now);
         self.deadline = self.next_deadline(now);
@@ -233,11 +234,10 @@ impl Arbiter {
         self.calls.propose(made, &plan, &evidence, &mut self.observed.provider, &mut by);
         self.proposals.record(&plan, &advised, &evidence, self.observed.detours(now), &mut by);
         let reported = |node| self.observed.report_table.report(node)?.notice;
-        let (stamp, records) = (by.stamp(), notice::news(by.state, &evidence, reported, by.tasks.step_wall));
-        if !records.is_empty() {
-            self.proposals.propose(EntryKind::Notices, by.tasks, now, || Command::Records { stamp, records });
-        }
-        self.observed.claims.keep(&situation, &mut self.proposals, &mut by);
+        let notices = notice::news(by.state, &evidence, reported, by.tasks.step_wall);
+        self.proposals.propose_records(EntryKind::Notices, notices, &mut by);
+        let claims = self.observed.claims.plan(&situation, now);
+        self.proposals.propose_records(EntryKind::Claims, claims, &mut by);
         self.calls.counters.planned();
     }
 
@@ -305,7 +305,8 @@ impl Arbiter {
     }
 
     fn ended(&mut self, event: Event) {
-        self.ended_tasks += 1;
+        // No plan depends on the write of a tag, and a cluster may have two thousand to make.
+        self.ended_tasks += u64::from(!matches!(event, Event::TagWritten(_)));
         let now = self.now();
         match event {
             Event::Proposed { to, at, result } => self.proposed(to, at, result, now),
@@ -320,7 +321,7 @@ impl Arbiter {
                 let every_ms = self.observed.policy().timing.reconcile_interval_ms;
                 self.observed.reads.ended(started, &self.observed.provider, every_ms, now);
             }
-            Event::TagWritten { table, result } => self.observed.claims.write_ended(&table, result, now),
+            Event::TagWritten(result) => self.observed.claims.write_ended(result, now),
             Event::DryRunEnded { instance, result } => {
                 if let Some(result) = &result {
                     self.observed.permissions.dry_run_ended(result);

@@ -182,10 +182,10 @@ impl Contest {
         Some(format_tag(std::iter::once(own).chain(living.map(|rival| rival.entry.clone())).collect()))
     }
 
-    /// Why this cluster's claim is not in the tag, if EC2 has refused it.
-    pub fn refusal(&self, stake: &Stake) -> Option<&str> {
+    /// EC2's words, if it has refused the last write.
+    pub fn last_refusal(&self) -> Option<&str> {
         match &self.attempt {
-            Some(Attempt { result: WriteResult::Refused(why), .. }) if !self.shows(stake) => Some(why),
+            Some(Attempt { result: WriteResult::Refused(why), .. }) => Some(why),
             _ => None,
         }
     }
@@ -214,7 +214,7 @@ impl Contest {
         self.read >= ended.plus_ms(READ_STALENESS_MS) && !is_in_vain
     }
 
-    fn shows(&self, stake: &Stake) -> bool {
+    pub fn shows(&self, stake: &Stake) -> bool {
         self.own.as_ref().is_some_and(|own| own.claim == stake.claim)
     }
 

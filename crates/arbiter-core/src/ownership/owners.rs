@@ -120,9 +120,15 @@ impl Owners {
 
     /// Names the tables on which EC2 has refused this node's claim.
     pub fn alarm(&self, state: &ClusterState) -> Option<Alarm> {
+        if !self.contests.values().any(|contest| contest.last_refusal().is_some()) {
+            return None;
+        }
+
         let mut refused = Vec::new();
         for Table { id, stake, contest, .. } in self.tables(state) {
-            refused.extend(stake.and_then(|stake| contest.refusal(&stake)).map(|why| (id, why)));
+            if stake.is_some_and(|stake| !contest.shows(&stake)) {
+                refused.extend(contest.last_refusal().map(|why| (id, why)));
+            }
         }
 
         let (_, why) = refused.first()?;

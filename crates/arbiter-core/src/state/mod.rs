@@ -9,6 +9,7 @@
 mod access;
 mod apply;
 mod assignment;
+mod claim;
 mod claims;
 mod cluster;
 mod drill;
@@ -43,7 +44,7 @@ mod tries;
 
 pub use crate::compat::feature::RULES_VERSION;
 pub use assignment::{Assignment, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Retired, Tries};
-pub use claims::Claims;
+pub use claim::Claims;
 pub use cluster::{ClusterState, OpenIncident, Tenure, Unsettled};
 pub use drill::Drill;
 pub use history::{Entry, Event, HISTORY_LIMIT, complete_since};
