@@ -46,6 +46,8 @@ mod namespaced;
 #[cfg(test)]
 mod notifications;
 #[cfg(test)]
+mod old_script;
+#[cfg(test)]
 mod one_admin;
 mod operating;
 #[cfg(test)]
