@@ -165,7 +165,7 @@ class Rollout:
         is_in_use = any(route.get("NetworkInterfaceId") in gateways for table in tables for route in table["Routes"])
 
         try:
-            acts = status_of_own(self.interface_of("gateway-1")).get("mode") != "observe"
+            acts: bool = status_of_own(self.interface_of("gateway-1"))["mode"] != "observe"
         except Stop as error:
             if is_in_use:
                 raise Stop(f"this update restarts nodes, and needs their cluster for that. Nothing was changed: {error}") from error
