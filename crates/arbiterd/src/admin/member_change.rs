@@ -215,10 +215,25 @@ fn replacement(snapshot: &Snapshot, raft: &RaftNode, node: &NodePolicy) -> Resul
     if access.needs_token(node.id) && !access.expects_host(node.id, snapshot.wall_ms) {
         return Err(Refusal::NeedsToken { name: node.name.clone() }.to_string());
     }
+    if snapshot.state.ends_all_trust()
+        && access.expects_host(node.id, snapshot.wall_ms)
+        && runs_with_its_disk(snapshot, node.id)
+    {
+        return Err(format!(
+            "a token waits for a new host of {0}, but the old one still runs, and would take the place again. `sudo arbiterd join` with that \
+             token replaces it without this command. `arbiterctl access revoke {0}` ends the trust in it now",
+            node.name
+        ));
+    }
     if !snapshot.view.members.contains_key(&node.id) && raft.addresses().of(node.id, None).is_none() {
         return Err(format!("the address of {} is not known: give it with `--address`", node.name));
     }
     Ok(Change::Readmit(node.id, None))
+}
+
+fn runs_with_its_disk(snapshot: &Snapshot, node: NodeId) -> bool {
+    let is_admitted = snapshot.report_of(node).is_some_and(|(report, _)| !report.not_admitted);
+    is_admitted && snapshot.is_fresh(node) && snapshot.state.recorded_disk(node).is_some()
 }
 
 fn well_formed(address: &str) -> Result<(), String> {

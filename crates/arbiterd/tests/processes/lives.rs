@@ -214,21 +214,22 @@ async fn s8_a_revocation_outlives_the_files_of_nodes_that_return_after_a_recover
 async fn root_on_a_revoked_or_replaced_gateway_makes_no_admin() {
     proves("members.one-entry");
     let mut life = Life::begin().await;
-    let ways: [&[&str]; 2] = [
-        &["access revoke strongswan-1 --yes"],
-        &["member invite strongswan-1", "member replace strongswan-1 --yes"],
-    ];
 
-    for (commands, leader) in ways.into_iter().zip([ONE, WITNESS]) {
+    for leader in [ONE, WITNESS] {
         life.cluster.until_led_by(TWO, leader).await;
         let spare = life.grant_as_root(ONE, "spare").await.unwrap();
-        for line in commands {
-            life.command(line).await;
+        if leader == ONE {
+            life.command("access revoke strongswan-1 --yes").await;
+        } else {
+            let token = life.admin.ctl("member invite strongswan-1").await.says(0, "arbiter1_");
+            life.admin.ctl("member replace strongswan-1 --yes").await.says(1, "would take the place again");
+            join(&life.cluster.newcomer("successor"), &token).await.says(0, "has its key");
         }
 
         life.grant_as_root(ONE, "intruder").await.unwrap_err();
         let accepted = life.cluster.newcomer("spare").paste("arbiterctl access accept", &spare).await;
         assert_ne!(accepted.code, Some(0), "{accepted:#?}");
+        life.cluster.until_status(TWO, "its reports don't count", |status| status.voters_heard == 2).await;
         let people = life.admin.json("access list").await["people"].to_string();
         assert!(
             people.contains("admin") && !people.contains("intruder") && !people.contains("spare"),
@@ -236,9 +237,6 @@ async fn root_on_a_revoked_or_replaced_gateway_makes_no_admin() {
         );
 
         if leader == ONE {
-            life.cluster
-                .until_status(TWO, "its reports don't count", |status| status.voters_heard == 2)
-                .await;
             life.admin.ctl("member replace strongswan-1 --yes").await.says(1, "needs a token");
         }
 

@@ -128,7 +128,7 @@ async fn names_and_reasons_of_operators_need_a_login() {
         ("may-go witness --reason hush-lock --owner hush-job --wait --yes", "may go for"),
         ("may-go witness --done --owner hush-job --yes", "end the permission to go"),
         ("drain strongswan-2 --reason hush-drain --wait --yes", "leaving tunnel-2"),
-        ("pause --reason hush-pause", "nothing is moved: reason not shown (by an operator"),
+        ("pause --reason hush-pause", "by an operator: reason not shown"),
     ];
     for (line, effect) in steps {
         colleague.ctl(line).await.says(0, "");
