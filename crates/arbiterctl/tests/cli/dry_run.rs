@@ -5,7 +5,7 @@ use crate::run::{against, command, ran};
 use crate::{golden, scenes};
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::preview_request::Change;
-use arbiter_proto::v1::{PreviewReply, PreviewRoute, PreviewStep};
+use arbiter_proto::v1::{AccessReply, NodeAccess, PreviewReply, PreviewRoute, PreviewStep};
 use arbiterctl::cli::Cli;
 use clap::CommandFactory;
 use tonic::Status;
@@ -34,7 +34,13 @@ pub fn moves() -> PreviewReply {
 }
 
 fn fake(reply: Say<PreviewReply>) -> Fake {
-    Fake::start(Play { status: vec![Say::This(scenes::healthy())], preview: vec![reply], ..Play::default() })
+    let nodes = vec![NodeAccess { name: "strongswan-1".into(), ..NodeAccess::default() }];
+    Fake::start(Play {
+        status: vec![Say::This(scenes::healthy())],
+        get_access: vec![Say::This(AccessReply { nodes, ..AccessReply::default() })],
+        preview: vec![reply],
+        ..Play::default()
+    })
 }
 
 const DRAIN: [&str; 5] = ["drain", "strongswan-1", "--reason", "new kernel", "--dry-run"];
@@ -60,6 +66,7 @@ const CHANGES: &[&[&str]] = &[
     &["member", "add", "strongswan-3", "--id", "4", "--address", "172.16.3.10:7400"],
     &["member", "promote", "witness"],
     &["member", "remove", "witness"],
+    &["access", "revoke", "strongswan-1"],
 ];
 
 #[test]
@@ -79,7 +86,7 @@ fn every_command_that_changes_something_has_a_dry_run() {
                 Change::Operate(request) => {
                     assert!(request.operation.is_some() && request.by.starts_with("anna"))
                 }
-                Change::RevokeNode(node) => panic!("{words:?} would revoke {node}"),
+                Change::RevokeNode(node) => assert_eq!((words[1], &**node), ("revoke", "strongswan-1")),
             }
         });
     }
@@ -91,12 +98,7 @@ fn no_command_that_changes_something_is_left_out() {
     fn walk(command: &clap::Command, before: &str, found: &mut Vec<String>) {
         let name = format!("{before} {}", command.get_name());
         let has = |id: &str| command.get_arguments().any(|argument| argument.get_id() == id);
-        // The planner does not read the access list, so a dry run would have nothing to show.
-        assert_eq!(
-            has("dry_run") || name.ends_with("access revoke"),
-            has("yes"),
-            "{name}: what changes the cluster asks, and --yes answers"
-        );
+        assert_eq!(has("dry_run"), has("yes"), "{name}: what changes the cluster asks, and --yes answers");
         if has("dry_run") {
             found.push(name.trim_start_matches(" arbiterctl ").to_owned());
         }
