@@ -1,10 +1,9 @@
 //! What the access list contains, and the questions that it answers.
 
-use super::Unconfirmed;
 use crate::ids::{Fingerprint, NodeId, TokenId};
 use crate::time::UnixMs;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The role of a person. Each role includes the rights of those before it.
@@ -96,6 +95,19 @@ pub struct Invitation {
 pub struct Person {
     pub role: Role,
     pub certificate: Fingerprint,
+}
+
+/// Who had access before the last recovery.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unconfirmed {
+    /// When the cluster was recovered.
+    pub since: UnixMs,
+    /// They are not among the people of the list, so nothing lets them in by mistake.
+    pub people: BTreeMap<String, Person>,
+    /// Their keys stay on the list, so that they can be told of the recovery. They have no say.
+    pub nodes: BTreeSet<NodeId>,
+    /// The holders of a CA's certificates are not known. So all earlier ones are unconfirmed, except for those with these names.
+    pub confirmed_names: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,21 +4,6 @@
 use super::{AccessList, Person};
 use crate::ids::NodeId;
 use crate::time::UnixMs;
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Who had access before the last recovery.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unconfirmed {
-    /// When the cluster was recovered.
-    pub since: UnixMs,
-    /// They are not among the people of the list, so nothing lets them in by mistake.
-    pub people: BTreeMap<String, Person>,
-    /// Their keys stay on the list, so that they can be told of the recovery. They have no say.
-    pub nodes: BTreeSet<NodeId>,
-    /// The holders of a CA's certificates are not known. So all earlier ones are unconfirmed, except for those with these names.
-    pub confirmed_names: BTreeSet<String>,
-}
 
 impl AccessList {
     /// Suspends all people and these nodes, and ends all unused tokens.
