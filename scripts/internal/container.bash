@@ -56,9 +56,11 @@ remove_cgroups() {
     done
 }
 
-# become_container NAME FOLDER: boots the Debian in the folder, with a network of its own. This process becomes the container's parent.
+# become_container NAME FOLDER [OPTION...]: boots the Debian in the folder, with a network of its own unless the options of systemd-nspawn
+# name one. This process becomes the container's parent.
 become_container() {
-    local cgroup scope=()
+    local cgroup scope=() options=("${@:3}")
+    [[ $# -gt 2 ]] || options=(--private-network)
     # With systemd on this machine, the container's cgroup comes from there.
     [[ ! -d /run/systemd/system ]] || scope=(systemd-run --quiet --scope --property=Delegate=yes)
     for cgroup in $(own_cgroups "$1"); do
@@ -67,7 +69,7 @@ become_container() {
     done
     # If the caller is killed, `unshare` is killed too, and then all processes of its namespace.
     exec setpriv --pdeathsig KILL "${scope[@]}" unshare --mount-proc --pid --fork --kill-child \
-        systemd-nspawn --register=no --keep-unit --machine="$1" --directory="$2" --private-network --boot </dev/null
+        systemd-nspawn --register=no --keep-unit --machine="$1" --directory="$2" "${options[@]}" --boot </dev/null
 }
 
 # first_process PARENT: the first process of a container. `unshare` has started systemd-nspawn, and that has started it.

@@ -3,6 +3,7 @@
 //! Its core is an EC2-compatible HTTP endpoint with injectable faults and a log of every call, which the tests check. The lab links no AWS
 //! code: a mistake in the AWS SDK must not be repeated in what tests it.
 
+mod admin;
 pub mod bound;
 pub mod calllog;
 pub mod demo;

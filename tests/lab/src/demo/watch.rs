@@ -4,6 +4,7 @@ use crate::reference::Node;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Asking, HandOverRequest, OperateRequest, StatusReply, StatusRequest};
+use arbiter_tls::{Credentials, Dialer, Meant};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -33,7 +34,8 @@ pub(crate) struct View {
 #[derive(Debug)]
 pub(crate) struct Watch<N = Node> {
     views: BTreeMap<N, watch::Receiver<Option<View>>>,
-    clients: BTreeMap<N, AdminClient<Channel>>,
+    listen: BTreeMap<N, SocketAddr>,
+    clients: BTreeMap<N, watch::Sender<AdminClient<Channel>>>,
     _tasks: JoinSet<()>,
 }
 
@@ -47,14 +49,24 @@ impl<N: Copy + Ord + Display> Watch<N> {
     pub fn start_every(listen: &BTreeMap<N, SocketAddr>, every: Duration) -> anyhow::Result<Self> {
         let (mut views, mut clients, mut tasks) = (BTreeMap::new(), BTreeMap::new(), JoinSet::new());
         for (node, at) in listen {
-            let endpoint = Endpoint::from_shared(format!("http://{at}"))?.connect_timeout(ASK_TIMEOUT);
-            let client = AdminClient::new(endpoint.connect_lazy());
+            let channel = endpoint(*at)?.connect_timeout(ASK_TIMEOUT).connect_lazy();
+            let client = watch::Sender::new(AdminClient::new(channel));
             let (sender, receiver) = watch::channel(None);
-            tasks.spawn(ask(client.clone(), sender, every));
+            tasks.spawn(ask(client.subscribe(), sender, every));
             views.insert(*node, receiver);
             clients.insert(*node, client);
         }
-        Ok(Self { views, clients, _tasks: tasks })
+        Ok(Self { views, listen: listen.clone(), clients, _tasks: tasks })
+    }
+
+    /// Sends all further requests with TLS, as this person of the cluster.
+    pub fn ask_as(&self, credentials: &Credentials, cluster: &str) -> anyhow::Result<()> {
+        for (node, client) in &self.clients {
+            let meant = Meant { cluster: cluster.to_owned(), node: None };
+            let dialer = Dialer::new(endpoint(self.listen[node])?, ASK_TIMEOUT, Some(credentials), meant);
+            client.send_replace(AdminClient::new(dialer.connect_lazy()));
+        }
+        Ok(())
     }
 
     /// The statuses that are recent enough to count.
@@ -68,12 +80,12 @@ impl<N: Copy + Ord + Display> Watch<N> {
 
     /// A client for other requests to a node.
     pub fn client(&self, node: N) -> Option<AdminClient<Channel>> {
-        self.clients.get(&node).cloned()
+        self.clients.get(&node).map(|client| client.borrow().clone())
     }
 
     /// Requests a leadership transfer from `leader` to `to`, as an operator does. The caller must check the result.
     pub async fn hand_over(&self, leader: N, to: N) -> Result<(), String> {
-        let Some(client) = self.clients.get(&leader) else {
+        let Some(mut client) = self.client(leader) else {
             return Err(format!("there is no node {leader}"));
         };
         let request = HandOverRequest {
@@ -81,7 +93,7 @@ impl<N: Copy + Ord + Display> Watch<N> {
             to: to.to_string(),
             ..HandOverRequest::default()
         };
-        match timeout(HAND_OVER_TIMEOUT, client.clone().hand_over(request)).await {
+        match timeout(HAND_OVER_TIMEOUT, client.hand_over(request)).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(status)) => {
                 Err(format!("{leader} has not transferred the leadership to {to}: {}", status.message()))
@@ -92,7 +104,7 @@ impl<N: Copy + Ord + Display> Watch<N> {
 
     /// Requests an operation, as an operator does. The caller must check the result.
     pub async fn operate(&self, node: N, operation: Operation, request_id: String) -> Result<(), String> {
-        let Some(client) = self.clients.get(&node) else { return Err(format!("there is no node {node}")) };
+        let Some(mut client) = self.client(node) else { return Err(format!("there is no node {node}")) };
         let what = format!("{operation:?}");
         let request = OperateRequest {
             asking: Some(Asking::default()),
@@ -100,7 +112,7 @@ impl<N: Copy + Ord + Display> Watch<N> {
             by: "the lab".to_owned(),
             operation: Some(operation),
         };
-        match timeout(ASK_TIMEOUT * 5, client.clone().operate(request)).await {
+        match timeout(ASK_TIMEOUT * 5, client.operate(request)).await {
             Ok(Ok(reply)) if reply.get_ref().refusal.is_empty() => Ok(()),
             Ok(Ok(reply)) => Err(format!("{what} was refused: {}", reply.into_inner().refusal)),
             Ok(Err(status)) => Err(format!("{what} failed: {}", status.message())),
@@ -109,8 +121,17 @@ impl<N: Copy + Ord + Display> Watch<N> {
     }
 }
 
-async fn ask(mut client: AdminClient<Channel>, sender: watch::Sender<Option<View>>, every: Duration) {
+fn endpoint(address: SocketAddr) -> anyhow::Result<Endpoint> {
+    Ok(Endpoint::from_shared(format!("http://{address}"))?)
+}
+
+async fn ask(
+    clients: watch::Receiver<AdminClient<Channel>>,
+    sender: watch::Sender<Option<View>>,
+    every: Duration,
+) {
     loop {
+        let mut client = clients.borrow().clone();
         let request = StatusRequest { asking: Some(Asking { stale: true, forwarded: false }) };
         if let Ok(Ok(reply)) = timeout(ASK_TIMEOUT, client.status(request)).await {
             sender.send_replace(Some(View { at: Instant::now(), status: reply.into_inner() }));

@@ -34,7 +34,7 @@ impl From<Refusal> for ControlError {
 }
 
 /// All routes, for the error about an unknown one.
-const ROUTES: &str = "GET info | world | calls?since=N&mutating=true | faults; POST faults | throttling | \
+const ROUTES: &str = "GET info | world | calls?since=N&mutating=true | inbox/NAME | faults; POST faults | throttling | \
                       routes | timings | instances | instances/ID | interfaces | interfaces/ID | trust | accounts/ID; \
                       DELETE faults | faults/ID";
 
@@ -72,6 +72,9 @@ fn answer(
         })),
         ("GET", "world", "") => shared.look(0, |world, _| to_json(world)),
         ("GET", "calls", "") => calls(shared, query),
+        ("GET", "inbox", name) => {
+            Ok(shared.inbox.to(name).into_iter().map(|received| received.message).collect())
+        }
         ("GET", "faults", "") => to_json(&shared.faults.list()),
         ("POST", "faults", "") => {
             let fault: Fault = from_json(body)?;

@@ -1,10 +1,11 @@
 //! `arbiter-lab net …`: the commands of `scripts/lab`.
 
-use super::cluster::{Pace, Pings};
+use super::cluster::{self, Pace, Pings};
 use super::control::{self, Answer, Request};
 use super::day::{Column, Day, Row};
 use super::day_cli::{DayArgs, OfficeArgs};
 use super::faults::{FaultName, FaultOrder, Zone};
+use super::installation::{self, Installation};
 use super::lab::{ExtraFaults, Settings};
 use super::partition_cli::{self, PartitionArgs};
 use super::partition_test::{self, TestArgs};
@@ -29,6 +30,8 @@ use tokio::time::{Instant, sleep};
 
 /// How long a lab may take to start: normally some seconds, and longer on a busy machine.
 const UP_LIMIT: Duration = Duration::from_secs(90);
+/// The same with the quick start, which takes about two minutes.
+const INSTALLED_LIMIT: Duration = Duration::from_secs(600);
 /// How long the kernel may take to end all processes.
 const DOWN_LIMIT: Duration = Duration::from_secs(30);
 /// The time between two checks.
@@ -69,7 +72,7 @@ enum NetCommand {
     /// Open a shell on a host, or run a command there
     Shell {
         /// The host: vpc, private-1, private-2, strongswan-1, strongswan-2, witness, internet, router-1, router-2, core,
-        /// on-premises, or with Direct Connect vgw
+        /// on-premises, with Direct Connect vgw, or with `--installed` laptop
         #[arg(value_parser = host_named)]
         host: Host,
         /// The command (default: a shell)
@@ -85,6 +88,26 @@ enum NetCommand {
         scenario: String,
         #[command(flatten)]
         how: RunArgs,
+        #[command(flatten)]
+        build: BuildArgs,
+    },
+    /// Follow the quick start in a lab of its own, and then run procedures of the manual there. The exit code is 0 only if each has
+    /// achieved what its page says. Needs root
+    Manual {
+        /// Procedures or their groups. `scripts/lab manual --list` shows them
+        procedures: Vec<String>,
+        /// Use the lab of `up --installed`
+        #[arg(long)]
+        here: bool,
+        #[command(flatten)]
+        build: BuildArgs,
+    },
+    /// The process of `manual` inside its namespaces.
+    #[command(hide = true)]
+    InsideManual {
+        #[arg(long)]
+        folder: PathBuf,
+        procedures: Vec<String>,
         #[command(flatten)]
         build: BuildArgs,
     },
@@ -195,6 +218,13 @@ struct BuildArgs {
     /// firewalls, and needs root
     #[arg(long, value_enum, value_name = "COLUMN", conflicts_with_all = ["no_cluster", "site", "ikev1", "detours", "accounts"])]
     day: Option<Column>,
+    /// Only for `up`: set the cluster up as the quick start does, with `init`, the package, systemd, tokens and the default timers.
+    /// `shell laptop` then has the admin's `arbiterctl`. Needs root
+    #[arg(long, conflicts_with_all = ["no_cluster", "ikev1", "detours", "accounts", "day"])]
+    installed: bool,
+    /// With `--installed` or `manual`: leave `--site-host` out of `init`
+    #[arg(long)]
+    no_site_host: bool,
 }
 
 fn host_named(name: &str) -> Result<Host, String> {
@@ -230,12 +260,32 @@ impl BuildArgs {
             words.push("--detours".to_owned());
         }
         words.extend(self.accounts.then(|| "--accounts".to_owned()));
+        words.extend(self.installed.then(|| "--installed".to_owned()));
+        words.extend(self.no_site_host.then(|| "--no-site-host".to_owned()));
         words.extend(self.day.map(|column| format!("--day={}", name(column.to_possible_value()))));
         Ok(words)
     }
 
+    fn settings_of_installation(&self, folder: &Path) -> anyhow::Result<Settings> {
+        anyhow::ensure!(
+            self.pace == Pace::Default,
+            "an installation has the default times: leave out `--pace`"
+        );
+        let site = self.site.unwrap_or_default();
+        if site.bfd_ms().is_some() {
+            routers::check()?;
+        }
+        Installation { programs: self.bin_dir()?, has_site_host: !self.no_site_host }.settings(folder, site)
+    }
+
     /// The settings for these cases. Without a case, the lab stays for manual use.
     fn settings(&self, folder: &Path, cases: &[Case]) -> anyhow::Result<Settings> {
+        if self.installed {
+            anyhow::ensure!(cases.is_empty(), "`--installed` works only with `up`");
+            return self.settings_of_installation(folder);
+        }
+        anyhow::ensure!(!self.no_site_host, "`--no-site-host` needs `--installed`");
+
         if let Some(column) = self.day {
             anyhow::ensure!(cases.is_empty(), "`--day` works only with `up`");
             anyhow::ensure!(self.pace == Pace::Default, "`--day` has the default times: leave out `--pace`");
@@ -287,6 +337,7 @@ impl BuildArgs {
             detours: self.detours || cases.iter().any(|case| case.makes_detours()),
             extra_faults: ExtraFaults::default(),
             day: None,
+            installation: None,
         })
     }
 }
@@ -313,6 +364,15 @@ impl NetArgs {
             NetCommand::Heal => order(&Request::Heal).await,
             NetCommand::Shell { host, program } => shell(host, &program).await,
             NetCommand::Run { scenario, how, build } => run_scenario(&scenario, &how, &build),
+            NetCommand::Manual { procedures, here: true, .. } => {
+                enter_lab(&installation::typist(&sandbox::folder_of_up()?, &procedures))
+            }
+            NetCommand::Manual { procedures, build, .. } => {
+                run_manual(&procedures, &BuildArgs { installed: true, ..build })
+            }
+            NetCommand::InsideManual { folder, procedures, build } => {
+                serve::manual(build.settings(&folder, &[])?, &procedures).await
+            }
             NetCommand::Race(race) => race_cli::start(&race),
             NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
             NetCommand::Day(args) => args.run().await,
@@ -349,7 +409,11 @@ async fn up(build: &BuildArgs) -> anyhow::Result<ExitCode> {
     words.extend(build.words()?);
     let mut child = rights.start_apart(&folder, &words)?;
     sandbox::own(&folder, child.id())?;
-    let deadline = Instant::now() + UP_LIMIT;
+    let limit = if build.installed { INSTALLED_LIMIT } else { UP_LIMIT };
+    let deadline = Instant::now() + limit;
+    if build.installed {
+        print(&format!("Following the quick start. {} shows how far it is", folder.join(LOG).display()))?;
+    }
     loop {
         if let Some(status) = child.try_wait()? {
             let log = std::fs::read_to_string(folder.join(LOG)).unwrap_or_default();
@@ -363,7 +427,7 @@ async fn up(build: &BuildArgs) -> anyhow::Result<ExitCode> {
         }
         if Instant::now() >= deadline {
             anyhow::bail!(
-                "the tunnels are not up after {UP_LIMIT:?}. See the logs in {}, then run `scripts/lab down`",
+                "the tunnels are not up after {limit:?}. See the logs in {}, then run `scripts/lab down`",
                 folder.display()
             );
         }
@@ -388,6 +452,19 @@ fn run_scenario(scenario: &str, how: &RunArgs, build: &BuildArgs) -> anyhow::Res
     if let Some(Watch { minutes, percent }) = watch {
         words.extend([format!("--minutes={minutes}"), format!("--percent={percent}")]);
     }
+    Err(rights.become_inside(&words))
+}
+
+/// Replaces this process with the lab that runs the procedures.
+fn run_manual(procedures: &[String], build: &BuildArgs) -> anyhow::Result<ExitCode> {
+    build.settings(Path::new("/"), &[])?;
+    let rights = Rights::of_this_machine()?;
+    let folder = sandbox::new_folder_of_own()?;
+
+    let mut words = ["net", "inside-manual", "--folder"].map(str::to_owned).to_vec();
+    words.push(folder.display().to_string());
+    words.extend(build.words()?);
+    words.extend_from_slice(procedures);
     Err(rights.become_inside(&words))
 }
 
@@ -444,16 +521,31 @@ async fn shell(host: Host, program: &[String]) -> anyhow::Result<ExitCode> {
         anyhow::bail!("the lab did not answer with its status")
     };
     let holder = status.hosts.get(host.name()).with_context(|| format!("{host} is switched off"))?;
-    let owner = sandbox::owner(&sandbox::folder_of_up()?).context("the lab has just stopped")?;
-    let first = owner.inside().context("the lab has just stopped")?;
-    let mut words = sandbox::enter(first)?;
+
+    if status.installed && (host == Host::Laptop || cluster::node_of(host).is_some()) {
+        let script = installation::script("enter").display().to_string();
+        let words = [script, status.folder.display().to_string(), host.name().to_owned()];
+        return enter_lab(&[&words, program].concat());
+    }
+
     let holder = holder.to_string();
-    words.extend(["nsenter", "--target", &holder, "--net", "--mount", "--uts", "--"].map(str::to_owned));
+    let mut words =
+        ["nsenter", "--target", &holder, "--net", "--mount", "--uts", "--"].map(str::to_owned).to_vec();
     if program.is_empty() {
         words.push(std::env::var("SHELL").unwrap_or_else(|_| "/bin/sh".to_owned()));
     } else {
         words.extend_from_slice(program);
     }
+    enter_lab(&words)
+}
+
+/// Replaces this process with a program inside the lab that `up` has started.
+fn enter_lab(program: &[String]) -> anyhow::Result<ExitCode> {
+    let owner = sandbox::owner(&sandbox::folder_of_up()?);
+    let first = owner.and_then(sandbox::Process::inside);
+    let words = sandbox::enter(first.context("the lab is not running; `scripts/lab up` starts it")?)?;
+
     let (nsenter, rest) = words.split_first().context("nsenter comes first")?;
-    Err(anyhow::Error::from(Command::new(nsenter).args(rest).exec()).context("`nsenter` can't be started"))
+    let error = Command::new(nsenter).args(rest).args(program).exec();
+    Err(anyhow::Error::from(error).context("`nsenter` can't be started"))
 }

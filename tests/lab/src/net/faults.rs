@@ -6,6 +6,7 @@
 use super::accounts;
 use super::charon::{self, CHILD};
 use super::cluster::{PORT, host_of, node_of};
+use super::installation;
 use super::lab::{Inner, Lab};
 use super::machine::Service;
 use super::private_line::Transfer;
@@ -224,6 +225,11 @@ impl Lab {
             FaultName::RouterDropsSyns => inner.drop_at(side.router, "drops", &Rules::forwarded(name)).await,
             FaultName::SiteDown => inner.drop_at(Host::Core, "drops", &Rules::forwarded(name)).await,
             FaultName::ReturnRouteLost => inner.drop_at(side.router, "no_return", &Rules::to_subnet()).await,
+            FaultName::ArbiterdKilled if self.settings.installation.is_some() => {
+                // The stop comes before systemd's restart.
+                self.systemctl(side.gateway, &["kill", "--signal=KILL", "arbiterd"]).await?;
+                self.systemctl(side.gateway, &["stop", "arbiterd"]).await
+            }
             FaultName::ArbiterdKilled => inner.machine(side.gateway)?.kill(Service::Arbiterd).await,
             FaultName::Loss => inner.drop_at(Host::Internet, "loss", &Rules::of_both_tunnels(&chance)).await,
             FaultName::TunnelLoss => {
@@ -278,6 +284,12 @@ impl Lab {
             if order.name == FaultName::RouterSlow {
                 self.switch_off(inner, order.zone.side().router, false).await?;
             }
+            if order.name == FaultName::ArbiterdKilled
+                && let Some(gateway) = inner.machines.get(&order.zone.side().gateway)
+                && gateway.runs(Service::System)
+            {
+                self.systemctl(order.zone.side().gateway, &["start", "arbiterd"]).await?;
+            }
             if order.name == FaultName::ChildTerminated
                 && let Some(gateway) = inner.machines.get(&order.zone.side().gateway)
             {
@@ -296,6 +308,12 @@ impl Lab {
 
     /// Whether the host has power: for EC2, its instance is running. Hosts that are no EC2 instances always have power.
     pub fn is_powered(&self, host: Host) -> bool {
+        if self.settings.installation.is_some() && node_of(host).is_some() {
+            return self
+                .endpoint
+                .world()
+                .look(|world| installation::world::running_on(world, host).is_some());
+        }
         let instance = GATEWAYS.into_iter().find(|it| host_of(it.node) == host).map(|it| it.instance);
         let Some(instance) = instance else { return true };
         let state = self.endpoint.world().look(|world| world.instances.get(instance).map(|it| it.state));

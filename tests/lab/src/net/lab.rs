@@ -9,6 +9,7 @@ use super::day::{self, Day};
 use super::detour;
 use super::faults::ActiveFaults;
 use super::holders::{self, Holders};
+use super::installation::{self, Installation};
 use super::line::Line;
 use super::links::{self, Machines};
 use super::machine::{Machine, Pids, Service};
@@ -77,6 +78,8 @@ pub(super) struct Settings {
     pub extra_faults: ExtraFaults,
     /// The row of an ordinary day that the lab plays. It decides about the policy and the lines.
     pub day: Option<Day>,
+    /// Whether the quick start sets the cluster up. Then `arbiterd` is `None`, because the lab starts no node.
+    pub installation: Option<Installation>,
 }
 
 /// Faults of nodes that need preparation.
@@ -103,6 +106,7 @@ impl Settings {
             detours: false,
             extra_faults: ExtraFaults::default(),
             day: None,
+            installation: None,
         }
     }
 
@@ -112,7 +116,8 @@ impl Settings {
         let is_node = |host: &Host| cluster::node_of(*host).is_some_and(|node| self.nodes.contains(&node));
         let vgw = (self.site == SiteSide::DirectConnect).then_some(Host::Vgw);
         let is_used = |host: &Host| *host != Host::Router2 || !self.site.shares_address();
-        Host::ALL.into_iter().filter(is_used).chain(more.filter(is_node)).chain(vgw)
+        let of_installation = self.installation.iter().flat_map(|_| installation::MORE_HOSTS);
+        Host::ALL.into_iter().filter(is_used).chain(more.filter(is_node)).chain(vgw).chain(of_installation)
     }
 
     /// What EC2 has when the lab starts.
@@ -120,6 +125,7 @@ impl Settings {
         let world = match self.site {
             SiteSide::DirectConnect => private_line::world(),
             site if site.shares_address() => shared_address::world(site),
+            _ if self.installation.is_some() => installation::world::before_quick_start(),
             _ => Ok(World::reference()),
         };
         let mut world = world.map_err(|refusal| anyhow::anyhow!("{refusal:?}"))?;
@@ -148,6 +154,9 @@ impl Settings {
 
     /// Writes the configuration of both clusters, and what is rendered from it.
     async fn write(&self, secret: &str) -> anyhow::Result<()> {
+        if self.installation.is_some() {
+            return Ok(());
+        }
         for (name, text) in
             [("cluster.toml", self.cluster_toml()), ("site.toml", site_cluster::site_toml(self.pace))]
         {
@@ -165,12 +174,25 @@ impl Settings {
 
     fn watch(&self) -> anyhow::Result<Watch> {
         let nodes = cluster::addresses(self.nodes);
-        if self.day.is_some() { Watch::start_every(&nodes, day::LOOK_EVERY) } else { Watch::start(&nodes) }
+        if self.is_as_users_have_it() {
+            Watch::start_every(&nodes, day::LOOK_EVERY)
+        } else {
+            Watch::start(&nodes)
+        }
+    }
+
+    /// Whether the cluster has the default timers and forwarded probes.
+    const fn is_as_users_have_it(&self) -> bool {
+        self.day.is_some() || self.installation.is_some()
     }
 
     /// What the meter sends.
     fn packets(&self) -> Packets {
-        self.day.as_ref().map_or(Packets::small(self.pace.packet_interval()), |day| day.row.script().call)
+        match (&self.day, &self.installation) {
+            (Some(day), _) => day.row.script().call,
+            (None, Some(_)) => installation::PACKETS,
+            (None, None) => Packets::small(self.pace.packet_interval()),
+        }
     }
 
     /// Gives the routers their lines, if this lab has such.
@@ -241,7 +263,7 @@ impl Lab {
         let folder_of = |host: Host| settings.folder.join("hosts").join(host.name());
         let vpc = Machine::switch_on(Host::Vpc, &folder_of(Host::Vpc)).await?;
         // Forwarded probes need a tunnel with an interface. The lab's have one only if charon does ESP itself.
-        let esp = if settings.day.is_some() { Esp::Userland } else { Esp::of(&vpc).await };
+        let esp = if settings.is_as_users_have_it() { Esp::Userland } else { Esp::of(&vpc).await };
         pids.set(Host::Vpc, Some(vpc.pid()));
         machines.insert(Host::Vpc, vpc);
         for host in settings.hosts().filter(|host| *host != Host::Vpc) {
@@ -348,6 +370,9 @@ impl Lab {
         if self.settings.site == SiteSide::Bgp && SIDES.iter().any(|side| side.gateway == host) {
             bgp::start_gateway(machine)?;
         }
+        if let Some(installation) = &self.settings.installation {
+            installation.boot(self, host, machine).await?;
+        }
         let Some(arbiterd) = &self.settings.arbiterd else { return Ok(()) };
         if self.settings.site == SiteSide::Cluster {
             site_cluster::start(host, machine, &self.settings.folder, arbiterd)?;
@@ -398,7 +423,10 @@ impl Lab {
 
     /// Switches a host off, with a shutdown or by a loss of power.
     pub async fn switch_off(&self, inner: &mut Inner, host: Host, in_good_order: bool) -> anyhow::Result<()> {
-        let Some(machine) = inner.machines.remove(&host) else { return Ok(()) };
+        let Some(mut machine) = inner.machines.remove(&host) else { return Ok(()) };
+        if in_good_order {
+            self.shut_down_system(host, &mut machine).await;
+        }
         self.pids.set(host, None);
         if in_good_order {
             machine.shut_down().await?
@@ -454,8 +482,7 @@ impl Lab {
             let mut inner = self.inner.lock().await;
             match change.what {
                 What::Instance { instance, before, after } => {
-                    let gateway = GATEWAYS.into_iter().find(|it| it.instance == instance);
-                    let Some(host) = gateway.map(|it| cluster::host_of(it.node)) else { continue };
+                    let Some(host) = self.host_of_instance(&instance) else { continue };
                     match after {
                         InstanceState::Running => {
                             // It has rebooted.
@@ -463,6 +490,10 @@ impl Lab {
                                 self.switch_off(&mut inner, host, false).await?;
                             }
                             self.boot(&mut inner, host).await?;
+                            if let Some(installation) = &self.settings.installation {
+                                // The host was on before its first instance was launched.
+                                installation.boot(self, host, inner.machine(host)?).await?;
+                            }
                         }
                         InstanceState::Pending => {}
                         _ => self.switch_off(&mut inner, host, true).await?,
@@ -471,6 +502,17 @@ impl Lab {
                 What::Route { .. } | What::Interface { .. } => self.program(&mut inner).await?,
             }
         }
+    }
+
+    fn host_of_instance(&self, id: &str) -> Option<Host> {
+        if self.settings.installation.is_some() {
+            return self
+                .endpoint
+                .world()
+                .look(|world| installation::world::host_of(world.instances.get(id)?));
+        }
+        let gateway = GATEWAYS.into_iter().find(|gateway| gateway.instance == id)?;
+        Some(cluster::host_of(gateway.node))
     }
 
     /// Controls the return routes as the settings say, or records them. With one tunnel, counts its holders. Runs until an error occurs.

@@ -26,6 +26,7 @@ const SHUTDOWN_LIMIT: Duration = Duration::from_secs(2);
 /// without options, also under AppArmor.
 const HOLDER: &str = r#"
 hostname "$1"
+echo $$ >"$2/pid"
 mount -t tmpfs -o mode=0755 tmpfs /run
 if [ -e "$2/strongswan.conf" ]; then
     mount --bind "$2/strongswan.conf" /etc/strongswan.conf
@@ -78,6 +79,8 @@ table ip dark {
 /// A process that a host runs for as long as it is up. When the host shuts down, they end in this order, as systemd ends them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Service {
+    /// systemd, which runs the node of an installation.
+    System,
     /// The node.
     Arbiterd,
     /// The BFD sessions of a gateway.
@@ -101,6 +104,7 @@ pub(super) enum Service {
 impl Service {
     pub const fn name(self) -> &'static str {
         match self {
+            Self::System => "system",
             Self::Arbiterd => "arbiterd",
             Self::Bfd => "bfd",
             Self::Bird => "bird",

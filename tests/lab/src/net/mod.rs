@@ -6,6 +6,7 @@
 //! as documented. Partition tests ([`partition`]) inject many faults while operators work, and record what happens.
 //! An ordinary [`day`] has lines with a rate and a queue ([`line`](mod@line)), routers with the rendered files ([`ospf`]), and users' [`traffic`].
 //! The same lab measures planned moves and partial faults under the traffic of an [`office`].
+//! In an [`installation`], the cluster is the one that the quick start sets up.
 //!
 //! ```text
 //!  up, run ──► sandbox (namespaces of its own) ──► serve ──► lab ──► machines ── links ── charon, nat, vpc, site
@@ -27,6 +28,7 @@ mod exec;
 mod faults;
 mod holders;
 mod injection;
+mod installation;
 mod lab;
 mod line;
 mod links;

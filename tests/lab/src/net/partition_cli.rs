@@ -73,6 +73,7 @@ impl PartitionArgs {
             ikev1: false,
             accounts: false,
             day: None,
+            installation: None,
             detours: false,
             extra_faults: self.extra_faults()?,
         })

@@ -144,10 +144,38 @@ pub(super) fn sweep() -> anyhow::Result<()> {
         let folder = entry?.path();
         let kept = folder.extension().is_some_and(|extension| extension == "kept");
         if !kept && owner(&folder).is_none() {
+            remove_cgroups(&folder);
             fs::remove_dir_all(&folder).with_context(|| format!("{} can't be removed", folder.display()))?;
         }
     }
     Ok(())
+}
+
+/// Removes the cgroups of the systems that the lab with this directory has booted. `tests/lab/hosts/boot` names them after the directory.
+pub(super) fn remove_cgroups(folder: &Path) {
+    let (Some(base), Some(lab)) = (folder.parent().and_then(Path::file_name), folder.file_name()) else {
+        return;
+    };
+    let prefix = format!("{}-{}-", base.display(), lab.display());
+
+    for top in ["/sys/fs/cgroup", "/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"] {
+        let cgroups = fs::read_dir(top).into_iter().flatten().flatten();
+        for cgroup in cgroups.filter(|cgroup| cgroup.file_name().to_string_lossy().starts_with(&prefix)) {
+            if let Err(error) = remove_cgroup(&cgroup.path()) {
+                tracing::warn!(%error, "the cgroup {} stays", cgroup.path().display());
+            }
+        }
+    }
+}
+
+fn remove_cgroup(cgroup: &Path) -> std::io::Result<()> {
+    for entry in fs::read_dir(cgroup)? {
+        let child = entry?.path();
+        if child.is_dir() {
+            remove_cgroup(&child)?;
+        }
+    }
+    fs::remove_dir(cgroup)
 }
 
 /// Keeps the directory of a failed run, and removes the one kept before. Returns the new path.

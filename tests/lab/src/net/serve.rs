@@ -4,6 +4,7 @@ use super::cluster;
 use super::control;
 use super::day;
 use super::exec;
+use super::installation;
 use super::lab::{Lab, Settings};
 use super::partition::{self, Order};
 use super::race::{self, Conduct, RaceOrder};
@@ -11,6 +12,7 @@ use super::sandbox;
 use super::scenarios::{self, Case, Watch};
 use super::small_disk;
 use crate::output::print_json;
+use crate::reference::Node;
 use crate::signals::{INTERRUPTED, Signals};
 use anyhow::Context;
 use serde::Serialize;
@@ -23,7 +25,8 @@ use std::process::ExitCode;
 pub(super) async fn stay(settings: Settings) -> anyhow::Result<()> {
     let serve = async |lab: &Lab| {
         day::prepare(lab, &say).await?;
-        control::serve(lab).await
+        installation::prepare(lab).await?;
+        control::serve(lab, control::Stage::Ready).await
     };
     // This ends only with a signal or an error.
     let _interrupted: Option<Infallible> = live(settings, serve).await?;
@@ -60,6 +63,29 @@ pub(super) async fn measure<T: Serialize>(
     Ok(ExitCode::SUCCESS)
 }
 
+/// Starts a lab, follows the quick start, and runs these procedures of the manual. The lab's folder is kept if one of them has failed.
+pub(super) async fn manual(settings: Settings, procedures: &[String]) -> anyhow::Result<ExitCode> {
+    let folder = settings.folder.clone();
+    let follow_manual = async |lab: &Lab| {
+        installation::prepare(lab).await?;
+        let end = installation::type_in(lab, procedures).await?;
+
+        // The disks can be removed only when their systems are gone.
+        let mut inner = lab.lock().await;
+        for node in Node::FIVE {
+            lab.switch_off(&mut inner, cluster::host_of(node), false).await?;
+        }
+        Ok(end)
+    };
+    let result = live(settings, follow_manual).await;
+
+    clear_away(&folder, matches!(&result, Ok(Some(end)) if end.success()))?;
+    Ok(match result? {
+        Some(end) => ExitCode::from(u8::from(!end.success())),
+        None => ExitCode::from(INTERRUPTED),
+    })
+}
+
 /// Starts a lab and runs a partition test. The lab's folder is kept if the test could not be run.
 pub(super) async fn partition(settings: Settings, order: &Order) -> anyhow::Result<ExitCode> {
     let (folder, nodes) = (settings.folder.clone(), settings.nodes);
@@ -76,6 +102,7 @@ pub(super) async fn partition(settings: Settings, order: &Order) -> anyhow::Resu
 
 /// Removes a lab's folder, or keeps it and prints where it is.
 pub(super) fn clear_away(folder: &Path, well: bool) -> anyhow::Result<()> {
+    sandbox::remove_cgroups(folder);
     if well {
         return std::fs::remove_dir_all(folder)
             .with_context(|| format!("{} can't be removed", folder.display()));
@@ -96,6 +123,7 @@ async fn live<T>(
     tokio::select! {
         Err(error) = lab.follow(changes) => Err(error.context("the hosts can't follow EC2's state")),
         Err(error) = lab.run_site() => Err(error.context("the return routes are no longer controlled")),
+        Err(error) = lab.follow_systems() => Err(error),
         done = what(&lab) => done.map(Some),
         () = ended.wait() => Ok(None),
     }

@@ -3,6 +3,7 @@
 use super::charon::Esp;
 use super::faults::FaultOrder;
 use super::lab::Lab;
+use super::meter::Outages;
 use super::topology::{Host, SIDES};
 use crate::demo::snapshot::points_at;
 use crate::reference::GATEWAYS;
@@ -20,6 +21,8 @@ const STREAM_PERIOD: Duration = Duration::from_secs(5);
 pub(super) struct Status {
     /// The directory with configuration, data and logs.
     pub folder: PathBuf,
+    /// Whether the quick start has set the cluster up.
+    pub installed: bool,
     /// Where IPsec runs: `kernel` or `userland`.
     pub ipsec: String,
     /// The running hosts, each with the id of the process that holds its namespaces, inside the lab's process namespace.
@@ -50,6 +53,19 @@ pub(super) struct Stream {
     pub longest_ms: u64,
 }
 
+impl Stream {
+    pub fn all(outages: Outages) -> Vec<Self> {
+        let streams = outages.0.into_iter().map(|stream| Self {
+            from: stream.direction.from.to_owned(),
+            to: stream.direction.to.to_owned(),
+            lost: stream.outage.lost,
+            sent: stream.outage.sent,
+            longest_ms: stream.outage.longest_ms,
+        });
+        streams.collect()
+    }
+}
+
 impl Status {
     pub async fn of(lab: &Lab) -> anyhow::Result<Self> {
         let snapshot = lab.look(0)?;
@@ -63,15 +79,9 @@ impl Status {
         };
         let return_routes = lab.return_routes.borrow().clone();
         let router = |letter: &str| super::site::router(letter).map_or("", Host::name).to_owned();
-        let streams = lab.meter.recent(STREAM_PERIOD).0.into_iter().map(|stream| Stream {
-            from: stream.direction.from.to_owned(),
-            to: stream.direction.to.to_owned(),
-            lost: stream.outage.lost,
-            sent: stream.outage.sent,
-            longest_ms: stream.outage.longest_ms,
-        });
         Ok(Self {
             folder: lab.settings.folder.clone(),
+            installed: lab.settings.installation.is_some(),
             ipsec: match lab.esp {
                 Esp::Kernel => "kernel".to_owned(),
                 Esp::Userland => "userland".to_owned(),
@@ -86,7 +96,7 @@ impl Status {
             leader: snapshot.leader().map_or_else(String::new, |node| node.name().to_owned()),
             faults: lab.lock().await.active_faults.orders().copied().collect(),
             ec2_faults: lab.endpoint.faults().list().iter().filter(|set| !set.permanent).count(),
-            streams: streams.collect(),
+            streams: Stream::all(lab.meter.recent(STREAM_PERIOD)),
         })
     }
 }

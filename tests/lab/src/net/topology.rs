@@ -56,6 +56,8 @@ pub(super) enum Host {
     OnPremises,
     /// The virtual private gateway. Only with Direct Connect.
     Vgw,
+    /// The admin's machine. Only in an installation.
+    Laptop,
 }
 
 impl Host {
@@ -79,7 +81,7 @@ impl Host {
 
     /// The hosts that any lab can have.
     pub fn every() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain(Self::OF_FIVE).chain([Self::Vgw])
+        Self::ALL.into_iter().chain(Self::OF_FIVE).chain([Self::Vgw, Self::Laptop])
     }
 
     /// The name on the command line. The host's processes also see it as the host name.
@@ -99,6 +101,7 @@ impl Host {
             Self::Core => "core",
             Self::OnPremises => "on-premises",
             Self::Vgw => "vgw",
+            Self::Laptop => "laptop",
         }
     }
 
@@ -147,6 +150,7 @@ impl Host {
             Self::Witness => &["default via 172.16.5.1"],
             Self::Witness2 => &["default via 172.16.6.1"],
             Self::Witness3 => &["default via 172.16.7.1"],
+            Self::Laptop => &["default via 172.16.30.1"],
             Self::Router1 => &[
                 "default via 192.168.1.1 src 10.10.1.100",
                 "10.10.0.0/16 via 10.10.1.1",
@@ -181,6 +185,7 @@ impl Host {
             Self::Witness => Some("192.0.2.3"),
             Self::Witness2 => Some("192.0.2.4"),
             Self::Witness3 => Some("192.0.2.5"),
+            Self::Laptop => Some("192.0.2.6"),
             Self::Router1 => Some("192.0.2.11"),
             Self::Router2 => Some("192.0.2.12"),
             Self::Core => Some("192.0.2.13"),
@@ -245,7 +250,7 @@ pub(super) const LINE: Link =
 pub(super) const LINE_PROBE: &str = "10.255.0.1";
 
 /// All links. A router's interface has the name of the host at the other end.
-pub(super) const LINKS: [Link; 15] = [
+pub(super) const LINKS: [Link; 16] = [
     Link(end(Host::Private1, "eth0", "172.16.3.10/24"), end(Host::Vpc, "private-1", "172.16.3.1/24")),
     Link(end(Host::Private2, "eth0", "172.16.4.10/24"), end(Host::Vpc, "private-2", "172.16.4.1/24")),
     Link(end(Host::Strongswan1, "eth0", "172.16.1.157/24"), end(Host::Vpc, "strongswan-1", "172.16.1.1/24")),
@@ -253,6 +258,7 @@ pub(super) const LINKS: [Link; 15] = [
     Link(end(Host::Witness, "eth0", "172.16.5.10/24"), end(Host::Vpc, "witness", "172.16.5.1/24")),
     Link(end(Host::Witness2, "eth0", "172.16.6.10/24"), end(Host::Vpc, "witness-2", "172.16.6.1/24")),
     Link(end(Host::Witness3, "eth0", "172.16.7.10/24"), end(Host::Vpc, "witness-3", "172.16.7.1/24")),
+    Link(end(Host::Laptop, "eth0", "172.16.30.10/24"), end(Host::Vpc, "laptop", "172.16.30.1/24")),
     Link(end(Host::Vpc, "internet", "198.51.100.1/30"), end(Host::Internet, "vpc", "198.51.100.2/30")),
     Link(end(Host::Internet, "router-1", "192.168.1.1/30"), end(Host::Router1, "wan", "192.168.1.2/30")),
     Link(end(Host::Internet, "router-2", "192.168.2.1/30"), end(Host::Router2, "wan", "192.168.2.2/30")),

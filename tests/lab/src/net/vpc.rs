@@ -114,7 +114,8 @@ fn hop(world: &World, target: &Target) -> Option<(Host, String)> {
 /// The source/destination check: an interface with this check neither sends nor receives packets for other addresses.
 fn checks(world: &World) -> String {
     let mut lines = String::new();
-    for interface in world.interfaces.values().filter(|interface| interface.source_dest_check) {
+    let attached = world.interfaces.values().filter(|interface| interface.attached_to.is_some());
+    for interface in attached.filter(|interface| interface.source_dest_check) {
         let ip = &interface.private_ip;
         if let Some(host) = Host::ALL.into_iter().find(|host| host.address() == ip) {
             lines += &format!("        iifname \"{host}\" ip saddr != {ip} drop\n");
