@@ -3,7 +3,6 @@
 //! Its core is an EC2-compatible HTTP endpoint with injectable faults and a log of every call, which the tests check. The lab links no AWS
 //! code: a mistake in the AWS SDK must not be repeated in what tests it.
 
-mod admin;
 pub mod bound;
 pub mod calllog;
 pub mod demo;
@@ -19,6 +18,7 @@ pub mod judge;
 pub mod loopback;
 pub mod net;
 pub mod output;
+mod people;
 pub mod process;
 pub mod process_facts;
 pub mod programs;

@@ -43,6 +43,17 @@ pub(crate) fn be_node(command: &mut Command, node: Node, home: &Path, endpoint_u
     use_endpoint(command, endpoint_url, node.access_key());
 }
 
+/// The file that `arbiterd join` writes for a node of the cluster in this directory.
+pub(crate) fn joined_file(node: Node, folder: &Path) -> PathBuf {
+    folder.join(format!("{node}.joined.toml"))
+}
+
+/// The node's own file if it has joined by a token, and otherwise the one that all nodes share.
+pub(crate) fn file_of(node: Node, folder: &Path) -> PathBuf {
+    let joined = joined_file(node, folder);
+    if joined.exists() { joined } else { folder.join("cluster.toml") }
+}
+
 /// Lets an `arbiterd` run as this node of the file.
 pub fn run_as(command: &mut Command, name: &str, config: &Path) {
     command.arg("--config").arg(config).args(["--node", name]);

@@ -3,12 +3,13 @@
 use super::active_faults::ActiveFaults;
 use super::golden::GoldenOutput;
 use super::outcome::Permissions;
-use super::settings::SETTINGS;
+use super::settings::{CLUSTER, SETTINGS};
 use super::watch::Watch;
 use crate::endpoint::{EndpointHandle, EndpointSettings};
 use crate::faults::{Effect, Fault};
 use crate::iam::{IamPolicy, Roles};
 use crate::loopback::{Addresses, Launcher, Layout, Lines, Loopback, Target, probe};
+use crate::people::{ADMIN, Person};
 use crate::reference::{GATEWAY_1, GATEWAY_2, GATEWAYS, Gateway, Node, probe_of};
 use crate::world::{
     Act, Change, Destination, INSTANCE_2, InstanceState, ON_PREMISES, Refusal, SpotType, StopBehaviour,
@@ -30,6 +31,9 @@ pub(super) struct Environment {
     /// The nodes' permissions in EC2.
     allowed: IamPolicy,
     pub launcher: Launcher,
+    /// Who has run `arbiterd init`.
+    pub admin: Person,
+    folder: PathBuf,
     pub watch: Watch,
     pub addresses: Addresses,
     pub golden: GoldenOutput,
@@ -79,10 +83,39 @@ impl Environment {
         let latency = Effect::Latency { before_ms: EC2_LATENCY_MS / 2, after_ms: EC2_LATENCY_MS / 2 };
         endpoint.faults().set_permanent(Fault::on("*", latency))?;
 
-        let golden = GoldenOutput::new(bin_dir, &addresses, bless, save_pages)?;
+        let admin = Person::named(ADMIN, folder, bin_dir);
+        admin.init(folder).await?;
+        let golden = GoldenOutput::new(bin_dir, admin.clone(), &addresses, bless, save_pages)?;
         let watch = Watch::start(&addresses.by_node())?;
+        watch.ask_as(&admin.credentials()?, CLUSTER)?;
+
+        let folder = folder.to_owned();
         let faults = Mutex::default();
-        Ok(Self { endpoint, allowed, launcher, watch, addresses, golden, lines, tunnels, hosts, faults })
+        Ok(Self {
+            endpoint,
+            allowed,
+            launcher,
+            admin,
+            folder,
+            watch,
+            addresses,
+            golden,
+            lines,
+            tunnels,
+            hosts,
+            faults,
+        })
+    }
+
+    /// Lets each node join by its token, and starts it.
+    pub async fn join_nodes(&self) -> anyhow::Result<()> {
+        self.admin.join(Node::Witness, &self.folder).await?;
+        self.launcher.start(Node::Witness)?;
+
+        for node in Node::GATEWAYS {
+            self.admin.join(node, &self.folder).await?;
+        }
+        Node::GATEWAYS.into_iter().try_for_each(|node| self.launcher.start(node))
     }
 
     /// Changes the active faults. They are in effect when this returns.

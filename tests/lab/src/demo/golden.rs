@@ -8,14 +8,13 @@ use super::outcome::Step;
 use super::page;
 use super::redact::redacted;
 use crate::loopback::Addresses;
+use crate::people::Person;
 use crate::reference::{GATEWAY_1, Node};
 use crate::waiting::LOOK_EVERY;
 use anyhow::Context;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::Duration;
-use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 /// How long the output may take until it is as expected. Alarms appear and disappear within seconds.
@@ -46,8 +45,7 @@ const fn expected(step: Step) -> Option<&'static str> {
 /// Runs `arbiterctl` against the nodes of the demo.
 #[derive(Debug)]
 pub(super) struct GoldenOutput {
-    program: PathBuf,
-    endpoints: String,
+    admin: Person,
     /// The status page of strongswan-2, the only node that runs in all steps.
     page: SocketAddr,
     /// If set, the page of each step is saved in this directory.
@@ -59,6 +57,7 @@ pub(super) struct GoldenOutput {
 impl GoldenOutput {
     pub fn new(
         bin_dir: &Path,
+        admin: Person,
         addresses: &Addresses,
         bless: Option<PathBuf>,
         save_pages: Option<PathBuf>,
@@ -66,7 +65,7 @@ impl GoldenOutput {
         let program = bin_dir.join("arbiterctl");
         anyhow::ensure!(program.is_file(), "{} is not there; `scripts/demo` builds it", program.display());
         let page = addresses.status_port(Node::Two);
-        Ok(Self { program, endpoints: addresses.endpoints(), page, save_pages, bless })
+        Ok(Self { admin, page, save_pages, bless })
     }
 
     /// Runs the commands until their output is as expected.
@@ -112,12 +111,13 @@ impl GoldenOutput {
     async fn output(&self, step: Step) -> anyhow::Result<String> {
         let mut output = String::new();
         for words in COMMANDS {
-            let asked = tokio::time::timeout(COMMAND_TIMEOUT, self.command(words).output());
+            let mut command = self.admin.command("arbiterctl");
+            let asked = tokio::time::timeout(COMMAND_TIMEOUT, command.args(words).output());
             let name = words.join(" ");
             let said = asked
                 .await
                 .with_context(|| format!("arbiterctl {name} does not end within {COMMAND_TIMEOUT:?}"))?;
-            let said = said.with_context(|| format!("{} can't be run", self.program.display()))?;
+            let said = said.context("arbiterctl can't be run")?;
             let code = said.status.code().with_context(|| format!("arbiterctl {name} was killed"))?;
             let text = redacted(&String::from_utf8_lossy(&said.stdout));
             output += &format!("$ arbiterctl {name}      # exit code {code}\n\n{text}\n");
@@ -129,17 +129,6 @@ impl GoldenOutput {
             saved.with_context(|| format!("{} can't be written", path.display()))?;
         }
         Ok(format!("{output}# the status page\n\n{}", redacted(&page::words(&html)?)))
-    }
-
-    fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(&self.program);
-        command
-            .env_clear()
-            .env("ARBITER_ENDPOINT", &self.endpoints)
-            .args(words)
-            .stdin(Stdio::null())
-            .kill_on_drop(true);
-        command
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) fn commands(env: &Environment, bin_dir: &Path) -> String {
     format!(
         "\nThe cluster keeps running until Ctrl-C. Its page shows what happens: http://{page}/\n\
          Try these commands in another terminal:\n\n\
-         export ARBITER_ENDPOINT={nodes}\n\
+         export XDG_CONFIG_HOME={contexts}\n\
          {ctl} status\n\
          {ctl} explain private-1\n\
          {ctl} history\n\n\
@@ -28,7 +28,7 @@ pub(super) fn commands(env: &Environment, bin_dir: &Path) -> String {
          # Follow the log of a node:\n\
          tail -f {log}",
         page = env.addresses.status_port(Node::Witness),
-        nodes = env.addresses.endpoints(),
+        contexts = env.admin.home.join(".config").display(),
         log = witness_log.display(),
     )
 }

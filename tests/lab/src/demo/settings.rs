@@ -17,6 +17,9 @@ Others are longer, for small and busy machines:
   a report is stale after 1 s (300 ms)
   a leader counts as failed after 1.5 s (0.9 s)";
 
+/// The name of the cluster.
+pub(super) const CLUSTER: &str = "demo";
+
 /// The beginning of the configuration, which is the same for all nodes.
 pub const SETTINGS: &str = r#"version = 1
 cluster.name = "demo"

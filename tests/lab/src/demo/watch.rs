@@ -1,6 +1,7 @@
 //! The status of the nodes: each node is asked for its own view several times a second, without the leader.
 
 use crate::reference::Node;
+use anyhow::Context;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Asking, HandOverRequest, OperateRequest, StatusReply, StatusRequest};
@@ -62,11 +63,22 @@ impl<N: Copy + Ord + Display> Watch<N> {
     /// Sends all further requests with TLS, as this person of the cluster.
     pub fn ask_as(&self, credentials: &Credentials, cluster: &str) -> anyhow::Result<()> {
         for (node, client) in &self.clients {
-            let meant = Meant { cluster: cluster.to_owned(), node: None };
-            let dialer = Dialer::new(endpoint(self.listen[node])?, ASK_TIMEOUT, Some(credentials), meant);
-            client.send_replace(AdminClient::new(dialer.connect_lazy()));
+            client.send_replace(self.client_as(*node, credentials, cluster)?);
         }
         Ok(())
+    }
+
+    /// A client for the requests of another person to a node.
+    pub fn client_as(
+        &self,
+        node: N,
+        credentials: &Credentials,
+        cluster: &str,
+    ) -> anyhow::Result<AdminClient<Channel>> {
+        let address = self.listen.get(&node).with_context(|| format!("there is no node {node}"))?;
+        let meant = Meant { cluster: cluster.to_owned(), node: None };
+        let dialer = Dialer::new(endpoint(*address)?, ASK_TIMEOUT, Some(credentials), meant);
+        Ok(AdminClient::new(dialer.connect_lazy()))
     }
 
     /// The statuses that are recent enough to count.

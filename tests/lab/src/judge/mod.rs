@@ -1,5 +1,6 @@
 //! `arbiter-lab judge`: checks histories of partition tests against the guarantees in docs/safety.md.
 
+mod authors;
 mod calls;
 mod coverage;
 mod guarantees;

@@ -1,6 +1,7 @@
 //! A history, sorted for the checks: requests with their answers, calls in their actual order, the events of each node, and the actual
 //! state at any time.
 
+use super::authors;
 use crate::history::{Answer, Call, End, Event, GatewayFacts, Invoke, Line, Nemesis, Start, Truth};
 use anyhow::Context;
 use std::collections::BTreeMap;
@@ -62,10 +63,12 @@ impl Run {
             }
         }
         calls.sort_by_key(|call| call.seq);
+        let requests: Vec<_> = requests.into_values().collect();
+        histories.values_mut().for_each(|log| authors::name_requests(log, &requests));
         Ok(Self {
             start: start.context("it has no `start` line")?,
             end: end.context("it has no `end` line")?,
-            requests: requests.into_values().collect(),
+            requests,
             calls,
             histories,
             nemeses,

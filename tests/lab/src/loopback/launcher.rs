@@ -62,7 +62,7 @@ impl Launcher {
     /// The process can't be started, or its log can't be written.
     pub fn start(&self, node: Node) -> anyhow::Result<()> {
         let mut command = bound(&self.program);
-        let (home, config) = (self.folder.join("home"), self.folder.join("cluster.toml"));
+        let (home, config) = (self.folder.join("home"), programs::file_of(node, &self.folder));
         programs::be_node(&mut command, node, &home, &self.endpoint_url, &config);
         if let Some(filter) = std::env::var_os("RUST_LOG") {
             command.env("RUST_LOG", filter);

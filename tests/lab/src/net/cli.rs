@@ -337,6 +337,7 @@ impl BuildArgs {
             detours: self.detours || cases.iter().any(|case| case.makes_detours()),
             extra_faults: ExtraFaults::default(),
             day: None,
+            has_tokens: false,
             installation: None,
         })
     }

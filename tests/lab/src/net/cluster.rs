@@ -14,6 +14,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
 
+/// The name of the cluster.
+pub(super) const NAME: &str = "lab";
 /// The port of every node.
 pub(super) const PORT: u16 = 7_400;
 /// The payload of the probes that detect an MTU black hole. With all headers, the packet almost fills the tunnel.
@@ -131,7 +133,7 @@ pub(super) fn node_of(host: Host) -> Option<Node> {
     Node::FIVE.into_iter().find(|node| host_of(*node) == host)
 }
 
-/// TLS is off: nobody else can reach these networks.
+/// TLS is off: nobody else can reach these networks. `arbiterd join` replaces this section.
 const WITHOUT_TLS: &str = "\n[tls]\ninsecure_without_tls = true\n";
 
 /// The addresses of these nodes.
@@ -143,7 +145,7 @@ pub(super) fn addresses(nodes: &[Node]) -> BTreeMap<Node, SocketAddr> {
 /// The configuration for all these nodes. Their data directories are below `hosts`, beside the file.
 pub(super) fn cluster_toml(pace: Pace, nodes: &[Node], pings: Pings) -> String {
     let mut text = format!(
-        "version = 1\ncluster.name = \"lab\"\ncluster.profile = \"{}\"\n\n{}{TIMES}{}",
+        "version = 1\ncluster.name = \"{NAME}\"\ncluster.profile = \"{}\"\n\n{}{TIMES}{}",
         pace.profile(),
         pace.of_raft(),
         pace.of_reports()
@@ -252,7 +254,7 @@ pub(super) fn start(
 fn be_node(command: &mut Command, node: Node, folder: &Path) -> PathBuf {
     let home = folder.join("hosts").join(host_of(node).name());
     let endpoint_url = format!("http://{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}");
-    programs::be_node(command, node, &home, &endpoint_url, &folder.join("cluster.toml"));
+    programs::be_node(command, node, &home, &endpoint_url, &programs::file_of(node, folder));
     home
 }
 

@@ -30,6 +30,7 @@ use crate::demo::snapshot::Snapshot;
 use crate::demo::watch::Watch;
 use crate::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use crate::faults::{Effect, Fault};
+use crate::programs;
 use crate::reference::{GATEWAYS, Node};
 use crate::world::{Change, InstanceState, TABLE_2, What, World};
 use anyhow::Context;
@@ -59,6 +60,8 @@ pub(super) struct Settings {
     pub folder: PathBuf,
     /// The program `arbiterd`. `None` for a lab without a cluster.
     pub arbiterd: Option<PathBuf>,
+    /// Whether its nodes join by tokens, and use TLS.
+    pub has_tokens: bool,
     /// The nodes of that cluster.
     pub nodes: &'static [Node],
     /// The tool on the gateways. Other tools than Route Arbiter run without a cluster.
@@ -96,6 +99,7 @@ impl Settings {
         Self {
             folder: folder.to_owned(),
             arbiterd: None,
+            has_tokens: false,
             nodes: &Node::ALL,
             peer: None,
             pace: Pace::Default,
@@ -155,7 +159,7 @@ impl Settings {
     /// Writes the configuration of both clusters, and what is rendered from it.
     async fn write(&self, secret: &str) -> anyhow::Result<()> {
         if self.installation.is_some() {
-            return Ok(());
+            return installation::mount_data(&self.folder).await;
         }
         for (name, text) in
             [("cluster.toml", self.cluster_toml()), ("site.toml", site_cluster::site_toml(self.pace))]
@@ -321,10 +325,13 @@ impl Lab {
             inner: Mutex::new(inner),
         };
         lab.start_all_services().await?;
+        if lab.settings.has_tokens {
+            lab.join_by_tokens().await?;
+        }
         Ok(lab)
     }
 
-    async fn start_all_services(&self) -> anyhow::Result<()> {
+    pub async fn start_all_services(&self) -> anyhow::Result<()> {
         let mut inner = self.inner.lock().await;
         for host in self.settings.hosts() {
             self.start_services(&mut inner, host).await?;
@@ -376,6 +383,10 @@ impl Lab {
         let Some(arbiterd) = &self.settings.arbiterd else { return Ok(()) };
         if self.settings.site == SiteSide::Cluster {
             site_cluster::start(host, machine, &self.settings.folder, arbiterd)?;
+        }
+        let has_joined = |node| programs::joined_file(node, &self.settings.folder).exists();
+        if self.settings.has_tokens && !cluster::node_of(host).is_some_and(has_joined) {
+            return Ok(());
         }
         let clocks = self.settings.extra_faults.clocks.as_deref();
         cluster::start(host, machine, &self.settings.folder, arbiterd, clocks)

@@ -29,6 +29,7 @@ mod faults;
 mod holders;
 mod injection;
 mod installation;
+mod joining;
 mod lab;
 mod line;
 mod links;

@@ -64,6 +64,7 @@ impl PartitionArgs {
         }
         Ok(Settings {
             folder: folder.to_owned(),
+            has_tokens: arbiterd.is_some(),
             arbiterd,
             nodes: if self.nodes == 5 { &Node::FIVE } else { &Node::ALL },
             peer: Some(self.who),

@@ -85,6 +85,7 @@ impl RaceArgs {
             detours: self.detours,
             extra_faults: ExtraFaults::default(),
             day: None,
+            has_tokens: false,
             installation: None,
         })
     }

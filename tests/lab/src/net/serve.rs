@@ -12,7 +12,6 @@ use super::sandbox;
 use super::scenarios::{self, Case, Watch};
 use super::small_disk;
 use crate::output::print_json;
-use crate::reference::Node;
 use crate::signals::{INTERRUPTED, Signals};
 use anyhow::Context;
 use serde::Serialize;
@@ -67,15 +66,12 @@ pub(super) async fn measure<T: Serialize>(
 pub(super) async fn manual(settings: Settings, procedures: &[String]) -> anyhow::Result<ExitCode> {
     let folder = settings.folder.clone();
     let follow_manual = async |lab: &Lab| {
-        installation::prepare(lab).await?;
-        let end = installation::type_in(lab, procedures).await?;
-
-        // The disks can be removed only when their systems are gone.
-        let mut inner = lab.lock().await;
-        for node in Node::FIVE {
-            lab.switch_off(&mut inner, cluster::host_of(node), false).await?;
-        }
-        Ok(end)
+        let end = match installation::prepare(lab).await {
+            Ok(()) => installation::type_in(lab, procedures).await,
+            Err(error) => Err(error),
+        };
+        installation::take_down(lab).await?;
+        end
     };
     let result = live(settings, follow_manual).await;
 

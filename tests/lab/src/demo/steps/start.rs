@@ -8,9 +8,8 @@ use crate::reference::{GATEWAY_1, GATEWAY_2, Node};
 
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     runner.say("Both routes are wrong: each points at the gateway of the other zone.");
-    for node in Node::ALL {
-        runner.env.launcher.start(node)?;
-    }
+    runner.env.join_nodes().await?;
+    runner.say("Each node has joined by a token from `arbiterd init`. All connections use TLS.");
     let formed = runner.until("the cluster has formed and has a leader", true, |snapshot| {
         let (leader, status) = snapshot.leader_status()?;
         Ok((leader, status.cluster_id.clone(), status.epoch))

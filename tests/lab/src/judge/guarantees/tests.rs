@@ -313,6 +313,29 @@ fn s6_finds_lost_acknowledged_commands_and_applied_refused_ones() {
 }
 
 #[test]
+fn s6_finds_the_same_in_a_log_that_names_only_the_person() {
+    let check = |what: Asked, summary: &str, answers: [Answer; 2], indexes: &[u64]| {
+        let mut lines = Vec::new();
+        for (id, answer) in (1..).zip(answers) {
+            lines.extend([asked(id * 1_000, id, what.clone()), answered(id * 1_000 + 100, id, answer)]);
+        }
+        for index in indexes {
+            lines.extend(reported_by_all(*index, "operated", "", summary, ["", "operator", ""]));
+        }
+        s6::check(&ours(lines)).len()
+    };
+    let refused = || Answer::Refused { why: "no".to_owned() };
+    let unknown = || Answer::Unknown { why: "no answer".to_owned() };
+
+    assert_eq!(check(Asked::Resume, "resume", [unknown(), accepted(9)], &[8, 9]), 0);
+    assert_eq!(check(Asked::Resume, "resume", [unknown(), accepted(9)], &[8]), 1, "lost");
+    assert_eq!(check(Asked::Resume, "resume", [accepted(8), refused()], &[8, 9]), 1, "refused");
+    assert_eq!(check(Asked::Resume, "resume", [accepted(8), unknown()], &[8, 9, 10]), 1, "twice");
+    assert_eq!(check(Asked::Pause, "pause: operator-1", [unknown(), refused()], &[8]), 0);
+    assert_eq!(check(Asked::Pause, "pause: operator-2", [unknown(), refused()], &[8]), 1, "refused");
+}
+
+#[test]
 fn s6_finds_different_histories() {
     let entry = |node, summary| reported(node, 8, "operated", "", summary, ["", "anna", ""]);
     let all = |summary| {

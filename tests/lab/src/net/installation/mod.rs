@@ -12,13 +12,16 @@
 mod systems;
 pub(super) mod world;
 
+use super::cluster;
 use super::control;
+use super::exec;
 use super::lab::{Lab, Settings};
 use super::meter::Packets;
 use super::site::SiteSide;
 use super::topology::Host;
 use super::vpc;
-use crate::admin::Admin;
+use crate::people::{ADMIN, Person};
+use crate::reference::Node;
 use crate::world::TAG;
 use anyhow::Context;
 use std::path::{Path, PathBuf};
@@ -31,6 +34,9 @@ pub(super) const PACKETS: Packets = Packets::small(Duration::from_millis(20));
 
 /// The hosts that it has besides those of the reference topology.
 pub(super) const MORE_HOSTS: [Host; 2] = [Host::Laptop, Host::Witness2];
+
+/// The directory with the `/var/lib` of each instance.
+const DATA: &str = "data";
 
 /// The scripts and the manual are read from the repository.
 const CRATE: &str = env!("CARGO_MANIFEST_DIR");
@@ -62,6 +68,24 @@ impl Installation {
     }
 }
 
+/// Gives the instances' `/var/lib` a file system in memory. A full or busy disk of this machine would raise their alarms.
+///
+/// Must be called before the hosts are switched on: a host sees only the mounts of that moment.
+pub(super) async fn mount_data(folder: &Path) -> anyhow::Result<()> {
+    let data = folder.join(DATA);
+    std::fs::create_dir(&data).with_context(|| format!("{} can't be made", data.display()))?;
+    exec::run(&["mount", "-t", "tmpfs", "-o", "size=8g", DATA, &data.to_string_lossy()], "").await.map(drop)
+}
+
+/// Ends the systems and removes their data, so that the lab's directory and cgroups can be removed.
+pub(super) async fn take_down(lab: &Lab) -> anyhow::Result<()> {
+    let mut inner = lab.lock().await;
+    for node in Node::FIVE {
+        lab.switch_off(&mut inner, cluster::host_of(node), false).await?;
+    }
+    exec::run(&["umount", "--lazy", &lab.settings.folder.join(DATA).to_string_lossy()], "").await.map(drop)
+}
+
 /// A script in `tests/lab/hosts`.
 pub(super) fn script(name: &str) -> PathBuf {
     Path::new(CRATE).join("hosts").join(name)
@@ -89,7 +113,7 @@ pub(super) async fn prepare(lab: &Lab) -> anyhow::Result<()> {
     let end = type_in(lab, &words).await?;
     anyhow::ensure!(end.success(), "the quick start has failed");
 
-    let admin = Admin::at(&lab.folder_of(Host::Laptop).join("admin"));
+    let admin = Person::named(ADMIN, &lab.folder_of(Host::Laptop), &installation.programs);
     lab.watch.ask_as(&admin.credentials()?, TAG.1)
 }
 

@@ -7,6 +7,7 @@ use super::operators;
 use super::recorder::{Recorder, put};
 use crate::net::cluster::{host_of, recover};
 use crate::net::topology::Host;
+use crate::people::ADMIN;
 use crate::reference::Node;
 use crate::waiting::LOOK_EVERY;
 use anyhow::Context;
@@ -24,6 +25,9 @@ const CUT_MS: Range<u64> = 2_000..9_000;
 
 /// A node votes within this time after the repair: TCP's backoff, its start, and an election on a busy machine.
 const VOTES_WITHIN: Duration = Duration::from_secs(60);
+
+/// Each attempt starts a program.
+const CONFIRM_EVERY: Duration = Duration::from_millis(500);
 
 /// No gateway loses power meanwhile.
 ///
@@ -70,7 +74,25 @@ async fn recover_longest_log(recorder: &Recorder<'_>, targets: &Targets) -> anyh
     let phrase = shown.lines().map(str::trim).find(|line| line.starts_with("recover ")).unwrap_or_default();
     run_recover(recorder, survivor, &["--confirm", phrase]).await?;
     repair(recorder, targets, Injected::Killed { nodes: vec![survivor] }).await?;
+    confirm_everybody(recorder, targets, survivor).await?;
     Ok(survivor)
+}
+
+/// A recovered cluster trusts only those whom root confirms. The other nodes return with their keys.
+async fn confirm_everybody(recorder: &Recorder<'_>, targets: &Targets, survivor: Node) -> anyhow::Result<()> {
+    let mut words = ["access", "confirm", ADMIN].map(str::to_owned).to_vec();
+    words.extend(operators::names());
+    words.extend(targets.nodes.iter().filter(|node| **node != survivor).map(Node::to_string));
+
+    // The survivor is still starting.
+    let deadline = Instant::now() + VOTES_WITHIN;
+    loop {
+        match recorder.lab.as_root(survivor, &words).await {
+            Ok(_) => return Ok(()),
+            Err(error) if Instant::now() >= deadline => return Err(error),
+            Err(_) => sleep(CONFIRM_EVERY).await,
+        }
+    }
 }
 
 async fn run_recover(recorder: &Recorder<'_>, node: Node, options: &[&str]) -> anyhow::Result<String> {

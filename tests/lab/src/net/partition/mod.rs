@@ -23,6 +23,7 @@ use crate::reference::Node;
 use crate::waiting::LOOK_EVERY;
 use events::HistoryCollector;
 use nemesis::{LONG_REST_MS, REST_MS, Targets};
+use operators::Operator;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use recorder::Recorder;
@@ -30,8 +31,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The number of operators that work at the same time.
-const OPERATORS: usize = 3;
 /// After the repair, the cluster must be healthy within this time. It includes a gateway restart with its cooldown and boot, a freeze, a
 /// failback and W, with reserve for a busy machine.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
@@ -65,6 +64,10 @@ pub(super) async fn run_test(lab: &Lab, order: &Order, say: &(dyn Fn(&str) + Syn
         say,
     )
     .await?;
+    let mut people = Vec::new();
+    for name in operators::names().filter(|_| ours) {
+        people.push(Operator::let_in(lab, name).await?);
+    }
     let recorder = Recorder::new(lab, &order.history)?;
     let mark = lab.endpoint.calls().last_seq();
     let kinds: Vec<_> = order
@@ -79,7 +82,7 @@ pub(super) async fn run_test(lab: &Lab, order: &Order, say: &(dyn Fn(&str) + Syn
     let collector = HistoryCollector::default();
     let run = async {
         say(&format!("    injecting faults for {} s, seed {}", order.seconds, order.seed));
-        inject_all(&recorder, order, &kinds, nodes, ours).await?;
+        inject_all(&recorder, order, &kinds, nodes, &people).await?;
         lab.heal().await?;
         if ours {
             operators::withdraw(&recorder).await?;
@@ -129,20 +132,19 @@ async fn inject_all(
     order: &Order,
     kinds: &[Kind],
     nodes: Vec<Node>,
-    ours: bool,
+    people: &[Operator],
 ) -> anyhow::Result<()> {
+    let ours = order.who.pace().is_some();
     let until = Instant::now() + Duration::from_secs(order.seconds);
     let (world, others): (Vec<_>, Vec<_>) = kinds.iter().copied().partition(|kind| kind.is_of_the_world());
     let service = if ours { Service::Arbiterd } else { Service::Peer };
     let targets = Targets { nodes, service };
     let world_rests_ms = if ours { REST_MS } else { LONG_REST_MS };
-    let operators = async {
-        if ours {
-            let work = |number| operators::work(recorder, number, rng(order.seed, 10 + number as u64), until);
-            futures::future::try_join_all((1..=OPERATORS).map(work)).await?;
-        }
-        Ok(())
-    };
+    let work = people
+        .iter()
+        .zip(11..)
+        .map(|(person, purpose)| operators::work(recorder, person, rng(order.seed, purpose), until));
+    let operators = futures::future::try_join_all(work);
     tokio::try_join!(
         nemesis::run_faults(recorder, &targets, &others, REST_MS, rng(order.seed, 1), until),
         nemesis::run_faults(recorder, &targets, &world, world_rests_ms, rng(order.seed, 2), until),

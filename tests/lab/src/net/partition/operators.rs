@@ -2,7 +2,11 @@
 
 use super::recorder::Recorder;
 use crate::history::{Answer, Asked, Invoke, Line, Return};
+use crate::net::cluster;
+use crate::net::lab::Lab;
+use crate::people::ADMIN;
 use crate::reference::{GATEWAYS, Node};
+use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{
     Asking, Drain, OperateRequest, PauseCluster, Pin, Readmit, ResumeCluster, StatusRequest, Switchover,
@@ -11,10 +15,14 @@ use arbiter_proto::v1::{
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
+use tonic::transport::Channel;
 
+/// The number of operators that work at the same time.
+const OPERATORS: usize = 3;
 /// The timeout of a request.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause between two requests.
@@ -25,10 +33,42 @@ const READS_PERCENT: u32 = 60;
 const RETRY_FOR: Duration = Duration::from_secs(60);
 const RETRY_EVERY: Duration = Duration::from_millis(200);
 
+/// A person, with their connections to the nodes.
+pub(super) struct Operator {
+    name: String,
+    clients: BTreeMap<Node, AdminClient<Channel>>,
+}
+
+impl Operator {
+    /// The admin gives them a token.
+    pub async fn let_in(lab: &Lab, name: String) -> anyhow::Result<Self> {
+        lab.person(ADMIN)?.let_in(&name, &lab.person(&name)?).await?;
+        Self::connect(lab, name)
+    }
+
+    fn admin(lab: &Lab) -> anyhow::Result<Self> {
+        Self::connect(lab, ADMIN.to_owned())
+    }
+
+    fn connect(lab: &Lab, name: String) -> anyhow::Result<Self> {
+        let credentials = lab.person(&name)?.credentials()?;
+        let mut clients = BTreeMap::new();
+        for node in lab.settings.nodes {
+            clients.insert(*node, lab.watch.client_as(*node, &credentials, cluster::NAME)?);
+        }
+        Ok(Self { name, clients })
+    }
+}
+
+/// The names of the people who work during a test, besides the admin.
+pub(super) fn names() -> impl Iterator<Item = String> {
+    (1..=OPERATORS).map(|number| format!("operator-{number}"))
+}
+
 /// Sends requests until the time is over.
 pub(super) async fn work(
     recorder: &Recorder<'_>,
-    number: usize,
+    operator: &Operator,
     mut rng: StdRng,
     until: Instant,
 ) -> anyhow::Result<()> {
@@ -45,7 +85,7 @@ pub(super) async fn work(
             withdrawal_due = then;
             asked
         };
-        ask(recorder, &format!("operator-{number}"), node, &asked).await?;
+        ask(recorder, operator, node, &asked).await?;
         sleep(Duration::from_millis(rng.gen_range(PAUSE_MS))).await;
     }
     Ok(())
@@ -100,8 +140,9 @@ async fn ask_until_answered(
     asked: &Asked,
     deadline: Instant,
 ) -> anyhow::Result<Answer> {
+    let admin = Operator::admin(recorder.lab)?;
     for node in recorder.lab.settings.nodes.iter().copied().cycle() {
-        let answer = ask(recorder, "operator-0", node, asked).await?;
+        let answer = ask(recorder, &admin, node, asked).await?;
         let Answer::Unknown { why } = &answer else { return Ok(answer) };
         anyhow::ensure!(Instant::now() < deadline, "{asked:?} has no answer after {RETRY_FOR:?}: {why}");
         sleep(RETRY_EVERY).await;
@@ -110,24 +151,24 @@ async fn ask_until_answered(
 }
 
 /// Sends a request. Records it before, and the answer after.
-async fn ask(recorder: &Recorder<'_>, who: &str, node: Node, asked: &Asked) -> anyhow::Result<Answer> {
+async fn ask(recorder: &Recorder<'_>, who: &Operator, node: Node, asked: &Asked) -> anyhow::Result<Answer> {
     let id = recorder.next_request();
-    let by = format!("{who}-{id}");
+    let by = format!("{}-{id}", who.name);
     let invoke =
         Invoke { at_ms: recorder.now_ms(), id, by: by.clone(), node: node.to_string(), what: asked.clone() };
     recorder.write(&Line::Invoke(invoke))?;
-    let answered = timeout(TIMEOUT, answer(recorder, node, &by, asked)).await;
+    let answered = timeout(TIMEOUT, answer(recorder, who, node, &by, asked)).await;
     let answer = answered.unwrap_or_else(|_| Answer::Unknown { why: "no answer in time".to_owned() });
     recorder.write(&Line::Return(Return { at_ms: recorder.now_ms(), id, answer: answer.clone() }))?;
     Ok(answer)
 }
 
-async fn answer(recorder: &Recorder<'_>, node: Node, by: &str, asked: &Asked) -> Answer {
-    let Some(mut client) = recorder.lab.watch.client(node) else {
+async fn answer(recorder: &Recorder<'_>, who: &Operator, node: Node, by: &str, asked: &Asked) -> Answer {
+    let Some(mut client) = who.clients.get(&node).cloned() else {
         return Answer::Refused { why: format!("there is no {node}") };
     };
     let asking = Some(Asking::default());
-    let Some(operation) = operation(asked) else {
+    let Some(operation) = operation(asked, by) else {
         return match client.status(StatusRequest { asking }).await {
             Ok(reply) => {
                 let status = reply.into_inner();
@@ -169,17 +210,17 @@ fn failed(status: &tonic::Status) -> Answer {
     }
 }
 
-/// The operation of a request. `None` if it only reads.
-fn operation(asked: &Asked) -> Option<Operation> {
-    let reason = || "a partition test".to_owned();
+/// The operation of a request. `None` if it only reads. The reason tells the checks which request it was.
+fn operation(asked: &Asked, request: &str) -> Option<Operation> {
+    let reason = || request.to_owned();
     Some(match asked.clone() {
         Asked::Read => return None,
         Asked::Pause => Operation::Pause(PauseCluster { reason: reason(), for_ms: None }),
         Asked::Resume => Operation::Resume(ResumeCluster {}),
         Asked::Switchover { route, path } => {
-            Operation::Switchover(Switchover { route, path, reason: String::new() })
+            Operation::Switchover(Switchover { route, path, reason: reason() })
         }
-        Asked::Pin { route, path } => Operation::Pin(Pin { route, path, reason: String::new() }),
+        Asked::Pin { route, path } => Operation::Pin(Pin { route, path, reason: reason() }),
         Asked::Unpin { route } => Operation::Unpin(Unpin { route }),
         Asked::Drain { gateway } => Operation::Drain(Drain { gateway, reason: reason() }),
         Asked::Undrain { gateway } => Operation::Undrain(Undrain { gateway }),
