@@ -12,6 +12,7 @@ SIM = "nice -n 19 scripts/sim --quick-build --built --json"
 TEMPLATES = 'nice scripts/templates --bin-dir "$ARBITER_TARGET/debug"'
 AWS_CLI = "scripts/lab packages --peers"
 LAB_SLICE = "scripts/lab --built run slice --json --pace patient"
+MANUAL = "scripts/lab --built manual"
 
 # In five minutes each kind of fault is injected once. With this seed, all or nearly all of them have an effect.
 PARTITION = (
@@ -58,7 +59,7 @@ def build() -> Stage:
         Step("linters", "scripts/linters", prepares=True),
         Step("moto", "scripts/internal/python-venv moto", prepares=True),
         # Each step installs what it lacks. Here that happens while the compiler works.
-        Step("packages", "scripts/lab packages --routers --clocks --peers", needs=Needs.NAMESPACES),
+        Step("packages", "scripts/lab packages --routers --clocks --peers --manual", needs=Needs.NAMESPACES),
     ]
     return [compiles, installs]
 
@@ -69,6 +70,7 @@ def repository() -> Lane:
     return [
         Step("format", "nice cargo fmt --all --check -- --color never", group="verify"),
         *(Step(name, f"nice scripts/internal/lint {name}", group="verify") for name in linters),
+        Step("manual-blocks", "python3 -B tests/lab/manual --check", group="verify"),
         Step("site", "nice scripts/site", group="verify"),
         Step("tidy", tidy, group="verify"),
         Step("gates", "python3 -m unittest gates.tests", group="verify"),
@@ -99,4 +101,6 @@ def virtual_time() -> Lane:
 def stages(machine: Needs) -> list[Stage]:
     tests = Step("tests", workspace_tests(machine), 60, judges.no_test_is_skipped if machine == Needs.ROOT else succeeds)
     model = Step("model", f"{SIM} --model", 60, judges.model)
-    return [build(), [[tests], real_nodes(), repository(), [model], virtual_time()]]
+    # It mostly waits, and ends long before the other lanes.
+    manual = Step("manual", f"{MANUAL} quick", 20, needs=Needs.ROOT)
+    return [build(), [[tests], real_nodes(), [manual], repository(), [model], virtual_time()]]

@@ -7,6 +7,7 @@ from .step import Lane, Needs, Stage, Step
 
 UPGRADES_FROM = ["fc8a32b", "d2778bf"]
 SCENARIOS = "goals all following detours bfd bad-lines direct-connect one-tunnel nat-instances accounts branches".split()
+PROCEDURES = ["daily", "incidents", "hosts", "disasters"]
 # `bench-production` takes all steps of the form `empty-vpc`.
 PRODUCTION_FORMS = ["quick-start", "live-route", "china", "bgp", "one-tunnel"]
 KERNEL_FORMS = ["stack", "policy-based", "vti"]
@@ -64,6 +65,14 @@ def lab() -> Lane:
         *(Step(f"partition-{count}-nodes", f"scripts/partition-test --built --pace patient --nodes {count}", 45) for count in (3, 5)),
     ]
     return needing(Needs.NAMESPACES, steps)
+
+
+def manual() -> Lane:
+    steps = [
+        *(Step(f"manual-{group}", f"{quick.MANUAL} {group}", 40, group="procedures") for group in PROCEDURES),
+        Step("manual-no-site-host", f"{quick.MANUAL} quick --no-site-host", group="procedures"),
+    ]
+    return needing(Needs.ROOT, steps)
 
 
 def booted_systems() -> Lane:
@@ -156,5 +165,5 @@ def benchmarks() -> Lane:
 
 def stages(machine: Needs) -> list[Stage]:
     """Steps with real clocks run one at a time, and mostly wait. The benchmarks have the machine to themselves."""
-    real_time = lab() + checks_can_fail(machine) + clients_and_templates(machine) + processes(machine) + booted_systems()
+    real_time = lab() + manual() + checks_can_fail(machine) + clients_and_templates(machine) + processes(machine) + booted_systems()
     return [[real_time, in_spare_time(builds() + virtual_time())], [benchmarks()]]
