@@ -128,6 +128,10 @@ impl Life<'_> {
         for _ in 0..self.random.between(0, 2) {
             self.change_people().await;
         }
+        // Confirmations raise the survivor's serial. The files of the lost nodes must be able to stay ahead of that.
+        for name in ["guest-1", "guest-2"] {
+            sim.grant(Grantee::Person { name: name.to_owned(), role: Role::Viewer }).await;
+        }
         between(self.random, 0, 300).await;
 
         // One old disk at most: with a majority of them, no guarantee holds until they reach the survivor.
