@@ -86,7 +86,9 @@ impl Host {
             processes.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()).collect();
 
         let mut found: Vec<Sighting> = Vec::new();
-        for id in ids {
+        let own_depth = self.namespace_depth("self");
+        // The paths of a process in a container don't name this host's files.
+        for id in ids.into_iter().filter(|id| self.namespace_depth(&id.to_string()) <= own_depth) {
             let Some(script) = self.file_run_by(id).and_then(|file| self.identify(&file, noted)) else {
                 continue;
             };
@@ -95,6 +97,13 @@ impl Host {
             }
         }
         found
+    }
+
+    /// In how many PID namespaces a process has an id.
+    fn namespace_depth(&self, process: &str) -> Option<usize> {
+        let status =
+            std::fs::read_to_string(self.place_of(Path::new("/proc")).join(process).join("status")).ok()?;
+        Some(status.lines().find_map(|line| line.strip_prefix("NSpid:"))?.split_whitespace().count())
     }
 
     /// The file that a process interprets. It stays relative if the process's directory can't be read.

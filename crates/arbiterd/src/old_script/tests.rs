@@ -64,6 +64,17 @@ fn a_process_counts_by_what_its_script_does() {
 }
 
 #[test]
+fn a_process_in_a_container_is_not_taken_for_a_script_of_the_host() {
+    let tree = Tree::with(&[("/opt/keepalive", MOVES), ("/proc/self/status", "NSpid:\t3\n")]);
+    for (id, ids) in [(7, "7\t1"), (12, "12")] {
+        tree.start(id, "/bin/sh /opt/keepalive");
+        tree.write(&format!("/proc/{id}/status"), &format!("NSpid:\t{ids}\n"));
+    }
+
+    assert_eq!(tree.found(), ["/opt/keepalive is process 12"]);
+}
+
+#[test]
 fn a_script_counts_before_it_runs_until_it_is_turned_off() {
     let service = "[Service]\nExecStart=-/bin/bash /opt/ha\n";
     for (starter, text) in [
