@@ -9,4 +9,6 @@ mod tests;
 mod unconfirmed;
 
 pub use change::{AccessChange, AccessEvent, AccessRefusal};
-pub use list::{AccessList, Grantee, Invitation, Person, Role, SecretText, Unconfirmed, is_name_of_root, root_on};
+pub use list::{
+    AccessList, Grantee, Invitation, Person, Role, SecretText, Unconfirmed, is_name_of_root, root_on,
+};
