@@ -135,6 +135,21 @@ def install(site: Installation, has_site_host: bool, has_bfd: bool):
     site.until_whole()
 
 
+@procedure(Group.QUICK)
+def init_without_scripts(site: Installation):
+    """It must find what the scripts said. The files are those of another person, and no host uses them."""
+    page = section(SECTIONS[0])
+    init = page.command("arbiterd init")
+    scripts = re.search(r"--script( \S+\.sh)+", init)[0]
+    with site.lab.no_change():
+        site.type(init, "second@laptop", replace={scripts: page.command("--far-end"), "gateway-": "strongswan-"})
+
+    with_scripts, without = (tomllib.loads((site.home.parent / person / "cluster.toml").read_text()) for person in ("admin", "second"))
+    for key in "gateway", "path", "route", "probe":
+        expect(f"[[{key}]]", without[key], with_scripts[key])
+    expect("restarts are off", "remediation" in without, False)
+
+
 def is_active(site: Installation, host: str, unit: str) -> bool:
     return site.attempt(host, f"systemctl is-active {unit}").returncode == 0
 

@@ -42,6 +42,11 @@ def patch_night(site: Installation, page: Section, nodes: list[str]):
     expect("the nodes that have the lock", site.locked_nodes(), [])
 
 
+@procedure(Group.QUICK, "replacing#May this node go")
+def patch_a_gateway(site: Installation, page: Section):
+    patch_night(site, page, ["strongswan-1"])
+
+
 @procedure(Group.HOSTS, "replacing#May this node go")
 def patch_all_nodes(site: Installation, page: Section):
     patch_night(site, page, NODES)
