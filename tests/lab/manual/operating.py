@@ -134,6 +134,10 @@ def stops_and_starts(site: Installation, since: int) -> list[tuple[str, str]]:
 @procedure(Group.DAILY, "operating#Restarting a gateway")
 def restart_a_gateway(site: Installation, page: Section):
     turn_restarts_on(site)
+    # The cluster gives an instance that it has just got to know some minutes to boot.
+    dry_run = f"{page.command('gateway restart').replace('--wait', '')} --dry-run"
+    until("a restart is allowed", lambda: site.attempt("laptop", dry_run).returncode, 0, within_s=360)
+
     before, booted = len(site.lab.changes()), boot_id(site, "strongswan-1")
     with site.lab.gaps_of_at_most(0, ROUTERS_NOTICE_MS):
         site.type(page.command("gateway restart"))

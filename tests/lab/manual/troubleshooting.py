@@ -116,7 +116,8 @@ def no_quorum(site: Installation, page: Section):
             site.run(node, "systemctl start arbiterd")
         until("the voters", site.voters, ["strongswan-2", "witness"])
         site.type(page.command("switchover private-1"))
-        until("the result of the move", lambda: (site.route("private-1")["trial"] or {}).get("result"), "verified")
+        until("the measured routes", lambda: measured_routes(site), list(HOME))
+        until("the traffic of private-1", lambda: site.route("private-1")["flow"]["state"], "flows")
     expect("the routes in EC2", site.lab.routes(), BOTH_ON_2)
 
 
