@@ -184,6 +184,20 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}somebody keeps changing a route: Route Arbiter no longer repairs it"
           description: "stop what changes it: a script, Terraform, or a second cluster, such as the old nodes after a recovery. Then run `arbiterctl switchover ROUTE PATH`"
+      - alert: RouteArbiterClaimedByOther
+        expr: max by (job, subject) (arbiter_alarm_active{code="claimed-by-other"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}another cluster has claimed a route: this one no longer moves it"
+          description: "take the route out of one of the two policies. If this is the old majority of a recovered cluster, stop its nodes"
+      - alert: RouteArbiterUnclaimed
+        expr: max by (job, subject) (arbiter_alarm_active{code="unclaimed"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the cluster can't write its claim on a route table"
+          description: "give the nodes the policy that `arbiterd iam-policy` prints, and leave room for one more tag on the table"
       - alert: RouteArbiterCallFailed
         expr: max by (job, subject) (arbiter_alarm_active{code="call-failed"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 1m
@@ -512,7 +526,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the old failover script runs beside the cluster"
-          description: "stop it, and make sure that no boot starts it again. The two undo each other's moves, and it can stop a healthy gateway"
+          description: "stop it, and turn it off where it is started. The two undo each other's moves, and it can stop a healthy gateway"
+      - alert: RouteArbiterTunnelLeaks
+        expr: max by (job, subject) (arbiter_alarm_active{code="tunnel-leaks"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}packets for the site leave unencrypted while a tunnel is down"
+          description: "drain the gateway, render the tunnel's files again, and run their `install.sh` there. Install the router's files again, too"
+      - alert: RouteArbiterVpnWontStart
+        expr: max by (job, subject) (arbiter_alarm_active{code="vpn-wont-start"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}strongSwan will fail at the next boot, because its unit changes the group of its socket"
+          description: "remove that `ExecStartPost`, and set `charon { group = arbiter }` in strongswan.d instead"
+      - alert: RouteArbiterNodeRevoked
+        expr: max by (job, subject) (arbiter_alarm_active{code="node-revoked"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node is revoked"
+          description: "terminate its instance, and give a new host its identity: `arbiterctl member invite NODE`"
       - alert: RouteArbiterPermissionUnclear
         expr: max by (job, subject) (arbiter_alarm_active{code="permission-unclear"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

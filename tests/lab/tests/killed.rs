@@ -14,9 +14,14 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The time between two checks of a condition.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// A script in place of `arbiterd`: writes its pid to a file, and then runs longer than any test.
-const FAKE_NODE: &str =
-    "#!/bin/sh\necho $$ >\"$0.$4.tmp\" && mv \"$0.$4.tmp\" \"$0.$4.pid\" && exec sleep 600\n";
+/// A script in place of `arbiterd`. Only its `init` is real. As a node, it writes its pid to a file, and then runs longer than any test.
+const FAKE_NODE: &str = r#"#!/bin/sh
+case " $* " in
+    *" init "*) exec "$0.real" "$@" ;;
+    *" join "*) exit 0 ;;
+esac
+echo $$ >"$0.$$.tmp" && mv "$0.$$.tmp" "$0.$$.pid" && exec sleep 600
+"#;
 
 async fn until<T>(what: &str, mut holds: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
@@ -49,6 +54,8 @@ async fn killing_the_demo_ends_its_nodes() {
     let program = folder.path().join("arbiterd");
     std::fs::write(&program, FAKE_NODE).unwrap();
     std::fs::set_permissions(&program, PermissionsExt::from_mode(0o755)).unwrap();
+    let real = Path::new(env!("CARGO_BIN_EXE_arbiter-lab")).with_file_name("arbiterd");
+    std::os::unix::fs::symlink(real, folder.path().join("arbiterd.real")).unwrap();
     // The demo runs it only after the cluster has formed, which never happens here.
     std::fs::write(folder.path().join("arbiterctl"), "").unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_arbiter-lab"));

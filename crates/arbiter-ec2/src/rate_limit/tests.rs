@@ -15,7 +15,7 @@ fn taken(limiter: &mut RateLimiter, api: Api, now: MonoMs) -> u32 {
 fn the_figures_are_those_that_ec2_publishes() {
     let figures: Vec<_> = Api::ALL.iter().map(|api| (api.rate().capacity, api.rate().per_second)).collect();
     let reads = [(100, 20); 8];
-    assert_eq!(figures, [&reads[..], &[(50, 5); 4], &[(5, 2)]].concat());
+    assert_eq!(figures, [&reads[..], &[(50, 5); 4], &[(5, 2), (100, 10)]].concat());
 }
 
 #[test]

@@ -53,7 +53,9 @@ fn may(who: &str, path: &str) -> bool {
         },
         "Assignments" => who == "node" || who == "follower",
         "Join" => who != "node" && who != "follower",
-        "AccessPeer" | "RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Notify" => who == "node",
+        "AccessPeer" | "RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Notify" | "StatusPort" => {
+            who == "node"
+        }
         other => panic!("say here who may call {other}"),
     }
 }
@@ -84,7 +86,7 @@ async fn every_call_is_refused_without_the_right_role() {
             }
         }
     }
-    assert_eq!(refused, 100, "as many pairs as there are");
+    assert_eq!(refused, 104, "as many pairs as there are");
 
     // These clients can't even connect.
     let (other, _) = Authority::found("test", Validity::days(2)).unwrap();

@@ -98,6 +98,10 @@ async fn a_cluster_that_is_formed_anew_takes_no_person_on_trust_from_the_files()
 async fn a_command_that_is_refused_for_a_role_changes_nothing() {
     let life = Life::begin().await;
     let url = format!("{}/inbox/admin\n", life.cluster.ec2.url());
+    life.admin
+        .paste("arbiterctl --timeout 60s notify add slack --urgency critical", &url)
+        .await
+        .says(0, "is added");
     life.admin.ctl("pause --reason test").await.says(0, "");
     life.admin.ctl("backup paused.json").await.says(0, "");
     life.admin.ctl("resume").await.says(0, "");
