@@ -5,7 +5,7 @@ from dataclasses import replace
 from . import judges, nextest, quick
 from .step import Lane, Needs, Stage, Step
 
-UPGRADES_FROM = ["fc8a32b", "d2778bf"]
+UPGRADES_FROM = ["7d354ba", "fc8a32b"]
 SCENARIOS = "goals all following detours bfd bad-lines direct-connect one-tunnel nat-instances accounts branches".split()
 PROCEDURES = ["daily", "incidents", "hosts", "disasters"]
 # `bench-production` takes all steps of the form `empty-vpc`.
