@@ -98,13 +98,14 @@ async fn a_cluster_that_is_formed_anew_takes_no_person_on_trust_from_the_files()
 async fn a_command_that_is_refused_for_a_role_changes_nothing() {
     let life = Life::begin().await;
     let url = format!("{}/inbox/admin\n", life.cluster.ec2.url());
-    life.admin
-        .paste("arbiterctl --timeout 60s notify add slack --urgency critical", &url)
-        .await
-        .says(0, "is added");
+    let receiver =
+        format!("[[notify]]\nname = 'earlier'\nurl = '{}/inbox/earlier'\n", life.cluster.ec2.url());
+    std::fs::write(life.admin.home.join("more.toml"), life.cluster.policy(ONE).await.1 + &receiver).unwrap();
+    life.admin.ctl("policy apply more.toml --version 2 --wait").await.says(0, "policy version 2");
     life.admin.ctl("pause --reason test").await.says(0, "");
     life.admin.ctl("backup paused.json").await.says(0, "");
     life.admin.ctl("resume").await.says(0, "");
+    life.admin.ctl("notify remove earlier").await.says(0, "");
     life.admin.paste("arbiterctl --timeout 60s notify add slack", &url).await.says(0, "is added");
     let operator = new_colleague(&life.cluster, &life.admin, "on-call").await;
     let serial = life.admin.json("access list").await["serial"].clone();
