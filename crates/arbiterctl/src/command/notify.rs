@@ -13,10 +13,7 @@ use crate::view::who;
 use arbiter_core::health::Severity;
 use arbiter_core::policy::{Choice, Policy, Receiver, ReceiverKind};
 use arbiter_proto::v1::change_access_request::Change;
-use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{
-    ApplyPolicy, GetPolicyReply, GetPolicyRequest, SetSecret, TestNotificationRequest, Written,
-};
+use arbiter_proto::v1::{GetPolicyReply, GetPolicyRequest, SetSecret, TestNotificationRequest, Written};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -81,9 +78,7 @@ async fn replace_secret(
 ) -> Result<(), Failure> {
     let secret = ask_for_secret(kind, session)?;
     if !next.diff.same {
-        let version = next.diff.policy_version.saturating_add(1);
-        let apply = ApplyPolicy { version, toml: next.toml.clone(), ..ApplyPolicy::default() };
-        let change = preview::change(Operation::ApplyPolicy(apply), session);
+        let change = preview::change(next.operation(false), session);
         let view = preview::ask(ADD, ADD, String::new(), change, session).await?;
         // The leader advises this command if it lacks the secret. Then there is none to lose.
         if !view.accepted && !view.refusal.contains("`arbiterctl notify add") {

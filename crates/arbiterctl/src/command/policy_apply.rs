@@ -83,7 +83,7 @@ impl NextPolicy {
         format!("apply {} as policy version {}", self.diff.file, self.version())
     }
 
-    fn operation(&self, force: bool) -> Operation {
+    pub fn operation(&self, force: bool) -> Operation {
         let (toml, origin) = (self.toml.clone(), self.origin.clone());
         Operation::ApplyPolicy(v1::ApplyPolicy { version: self.version(), toml, force, origin })
     }
