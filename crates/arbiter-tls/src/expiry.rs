@@ -4,7 +4,7 @@ use crate::{Credentials, SECONDS_PER_DAY, days, wall_seconds};
 use arbiter_core::health::{Alarm, Code};
 
 /// The warning starts 30 days before the end. The log warns at the same time.
-const WARN_BEFORE: u64 = 30 * SECONDS_PER_DAY;
+pub const WARN_BEFORE_SECONDS: u64 = 30 * SECONDS_PER_DAY;
 
 /// The alarm is critical in the last tenth of a certificate's life, but within these limits. Three days leave a weekend, and two weeks
 /// leave time for a request to another department.
@@ -73,7 +73,7 @@ fn authority_alarm(ends: &Ends, at: usize, node: &str, now: u64) -> Option<Alarm
 /// When a certificate expires or has expired. `None` if there is nothing to warn of yet.
 fn detail(what: &str, end: u64, now: u64) -> Option<String> {
     match end.checked_sub(now) {
-        Some(WARN_BEFORE..) => None,
+        Some(WARN_BEFORE_SECONDS..) => None,
         Some(left) => Some(format!("{what} expires in {}", days(left))),
         None => Some(format!("{what} expired {} ago", days(now - end))),
     }

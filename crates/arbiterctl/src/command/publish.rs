@@ -6,7 +6,8 @@
 use crate::cli::PublishArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use arbiter_tls::{Files, SECONDS_PER_DAY, Seen, certificates, days, wall_seconds};
+use arbiter_tls::expiry::WARN_BEFORE_SECONDS;
+use arbiter_tls::{Files, Seen, certificates, days, wall_seconds};
 use std::io::ErrorKind;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -29,9 +30,6 @@ const FILES: &[&str] = &[
 ];
 
 const AUTHORITY: &str = "ca.crt";
-
-/// Nodes warn of their certificates from then on, too.
-const WARN_BEFORE_SECONDS: u64 = 30 * SECONDS_PER_DAY;
 
 /// Stores all files, and returns what to print.
 pub(super) fn publish(args: &PublishArgs) -> Result<String, Failure> {
