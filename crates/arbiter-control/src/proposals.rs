@@ -21,6 +21,9 @@ pub(crate) const UNANSWERED_WAIT_MS: u64 = 100;
 /// The time before a proposal that `apply` refused is repeated. Each attempt adds an entry to the log.
 pub(crate) const REFUSED_WAIT_MS: u64 = 1_000;
 
+/// A detour that returns within this time is the same event. On a flapping link, one begins each second.
+const SAME_DETOUR_MS: u64 = 60_000;
+
 /// What a leader needs for a proposal. It exists only while this node leads under its own epoch.
 pub(crate) struct Proposer<'a> {
     pub state: &'a ClusterState,
@@ -44,6 +47,8 @@ pub(crate) struct Proposals {
     last_number: u64,
     /// The notes of this tenure in the log. A note is not repeated as long as it says the same.
     noted: BTreeMap<Topic, Note>,
+    /// When each gateway last reported a detour.
+    detour_seen: BTreeMap<NodeId, MonoMs>,
     /// The notes in the proposal of records that is in progress.
     noting: Vec<(Topic, Note)>,
     /// The routes that this proposal adopts.
@@ -177,7 +182,7 @@ impl Proposals {
                 Command::CloseSlot { stamp, gateway, ending, evidence: Box::new(evidence) }
             });
         }
-        let notes = self.new_notes(plan, advised, detours);
+        let notes = self.new_notes(plan, advised, detours, now);
         self.keep_books(plan, notes, by);
     }
 
@@ -221,7 +226,11 @@ impl Proposals {
         plan: &Plan,
         advised: &[PlannedAction],
         detours: Vec<(NodeId, Note)>,
+        now: MonoMs,
     ) -> Vec<(Topic, Note)> {
+        self.detour_seen.retain(|_, seen| now.since_ms(*seen) < SAME_DETOUR_MS);
+        self.detour_seen.extend(detours.iter().map(|(node, _)| (*node, now)));
+
         let drift = plan.drift.iter().map(|(route, seen)| {
             (Topic::Drift(route.clone()), Note::Drift { route: route.clone(), seen: seen.clone() })
         });
@@ -232,7 +241,10 @@ impl Proposals {
         let detours = detours.into_iter().map(|(node, note)| (Topic::Detour(node), note));
         let mut notes: Vec<_> = drift.chain(advice).chain(detours).collect();
         let current: BTreeSet<_> = notes.iter().map(|(topic, _)| topic).collect();
-        self.noted.retain(|topic, _| current.contains(topic));
+        self.noted.retain(|topic, _| match topic {
+            Topic::Detour(node) => self.detour_seen.contains_key(node),
+            Topic::Drift(_) | Topic::Advice(_) => current.contains(topic),
+        });
         notes.retain(|(topic, note)| !self.noted.get(topic).is_some_and(|old| says_the_same(note, old)));
         notes
     }

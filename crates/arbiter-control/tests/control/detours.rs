@@ -41,3 +41,22 @@ async fn every_node_names_a_detour_while_a_route_needs_it_and_a_link_that_fails(
     world.pass(200).await;
     assert_eq!(shown().await, vec![vec![(Code::DetourUnready, gateway(), "no link".to_owned())]; 3]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_detour_that_comes_and_goes_is_one_event_until_it_has_stayed_away() {
+    let world = World::settled(reference(), WITNESS).await;
+    let site = Destination::parse("10.10.0.0/16").unwrap();
+    let detour = Detour { through: [(site, "strongswan-2".into())].into(), ..Detour::default() };
+
+    let mut counts = Vec::new();
+    for away_ms in [500, 500, 120_000, 500] {
+        assert!(world.control(ONE).report_detour(detour.clone()));
+        world.pass(500).await;
+        assert!(world.control(ONE).report_detour(Detour::default()));
+        world.pass(away_ms).await;
+
+        let state = world.state();
+        counts.push(state.history.iter().filter(|entry| matches!(entry.event, Event::Detour { .. })).count());
+    }
+    assert_eq!(counts, [1, 1, 1, 2]);
+}
