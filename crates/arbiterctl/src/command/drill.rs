@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::session::{Session, refused, request_id};
 use arbiter_core::health::Code;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{BeginDrill, DrillReport, SettingVerdict, StatusReply};
+use arbiter_proto::v1::{BeginDrill, DrillReport, SettingVerdict, StatusReply, TrafficState};
 
 const COMMAND: &str = "drill";
 
@@ -22,7 +22,7 @@ pub(crate) async fn run(args: &DrillArgs, session: &mut Session<'_, '_>) -> Resu
         return preview::operation(COMMAND, &name, does, operation, session).await;
     }
 
-    wait_for_first_change(&name, &status, session).await?;
+    wait_until_settled(&name, id, &status, session).await?;
     if args.change.yes {
         let change = preview::change(operation.clone(), session);
         let preview = preview::ask(COMMAND, &name, does, change, session).await?;
@@ -47,23 +47,37 @@ pub(crate) async fn run(args: &DrillArgs, session: &mut Session<'_, '_>) -> Resu
     })
 }
 
-/// A drill is the first thing that a new or recovered cluster is asked for, often before it may change anything. If the time limit ends
-/// first, the cluster's refusal says how long it still waits.
-async fn wait_for_first_change(
+/// A drill is the first thing that a new or recovered cluster is asked for, often before it is ready. If the time limit ends first, the
+/// cluster's refusal says what it still waits for.
+async fn wait_until_settled(
     name: &str,
+    id: &str,
     status: &StatusReply,
     session: &mut Session<'_, '_>,
 ) -> Result<(), Failure> {
-    let is_new =
-        |status: &StatusReply| status.alarms.iter().any(|alarm| alarm.code == Code::NewCluster.name());
-    if !is_new(status) {
-        return Ok(());
-    }
+    let Some(first) = awaited(status, id) else { return Ok(()) };
 
-    session.progress("waiting until the new cluster may make its first change");
-    while session.next_poll().await && is_new(&session.status(name).await?) {}
+    session.progress(&format!("waiting until {first}"));
+    while session.next_poll().await && awaited(&session.status(name).await?, id).is_some() {}
     session.reset_deadline();
     Ok(())
+}
+
+/// What a drill of this route needs, and the cluster will soon have by itself.
+fn awaited(status: &StatusReply, id: &str) -> Option<String> {
+    let route = status.routes.iter().find(|route| route.id == id)?;
+
+    if status.alarms.iter().any(|alarm| alarm.code == Code::NewCluster.name()) {
+        Some("the new cluster may make its first change".to_owned())
+    } else if !status.held.is_empty() {
+        None
+    } else if route.committed.is_empty() && !route.observed.is_empty() {
+        Some(format!("the cluster has taken {id} over"))
+    } else if TrafficState::of(route) == TrafficState::Unseen {
+        Some(format!("the probes show what the traffic of {id} does"))
+    } else {
+        None
+    }
 }
 
 /// Waits for the end of the drill that began at this log index. A request that was sent twice began it before.

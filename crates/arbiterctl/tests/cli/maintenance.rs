@@ -4,7 +4,8 @@ use crate::fake::{Fake, Play, Say};
 use crate::run::against;
 use crate::{golden, scenes};
 use arbiter_proto::v1::{
-    DrillReport, DrilledMove, DrilledSetting, OperateReply, PreviewReply, SettingVerdict, StatusReply,
+    DrillReport, DrilledMove, DrilledSetting, FlowState, OperateReply, PreviewReply, RouteFlow,
+    SettingVerdict, StatusReply,
 };
 
 /// A node that refuses so many previews, and then accepts the command.
@@ -91,6 +92,24 @@ fn a_drill_ends_with_its_figures_and_a_verdict() {
             assert_eq!(ran.code, code, "{ran:?}");
             golden::check(&format!("drill/{name}.{ending}"), &ran.transcript());
         }
+    }
+}
+
+#[test]
+fn a_drill_waits_until_a_new_cluster_has_taken_the_route_over_and_measured_it() {
+    let mut not_taken_over = scenes::healthy();
+    not_taken_over.routes[0].committed.clear();
+    let mut not_measured = scenes::healthy();
+    not_measured.routes[0].flow =
+        Some(RouteFlow { state: FlowState::Unknown.into(), ..RouteFlow::default() });
+
+    for (early, words) in [(not_taken_over, "has taken private-1 over"), (not_measured, "the probes show")] {
+        let ended = StatusReply { drill: Some(passed(150, None)), ..scenes::healthy() };
+        let fake = node(vec![early.clone(), early, scenes::healthy(), ended], 0);
+
+        let ran = against(&[&fake], &["drill", "private-1", "--yes"]);
+        assert_eq!(ran.code, 0, "{ran:?}");
+        assert!(ran.transcript().contains(words), "{ran:?}");
     }
 }
 
