@@ -25,7 +25,7 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
         return Some(why.to_owned());
     }
     if case.is_well() {
-        return None;
+        return case.waits_to_leave();
     }
     if let Some(blocker) = situation.blocker_of(&route.id) {
         return Some(format!("it does not move now: {blocker}"));
@@ -121,6 +121,15 @@ impl<'a> Case<'a> {
     fn is_well(&self) -> bool {
         let wants = self.view.desired.as_ref() == Some(self.on);
         self.on == self.home && wants && self.is_there() && self.is_up(self.on) && !self.is_on_bad_line()
+    }
+
+    /// The route is asked to leave its gateway, and no other path takes it.
+    fn waits_to_leave(&self) -> Option<String> {
+        let state = self.situation.state;
+        let gateway = state.policy.path(self.on)?.gateway.as_ref()?;
+        state
+            .request_to_avoid(gateway)
+            .map(|_| format!("it leaves {gateway} as soon as another path can take it"))
     }
 
     fn is_on_bad_line(&self) -> bool {

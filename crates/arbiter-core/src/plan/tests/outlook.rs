@@ -152,3 +152,13 @@ fn without_a_majority_the_last_nodes_own_probes_decide_on_the_command() {
     assert_eq!(by_hand_without_majority(&answers, 1), Some(tunnel(2)), "nothing shows that its tunnel works");
     assert_eq!(by_hand_without_majority(&answers.tunnel_down(2, 6_000), 2), Some(tunnel(1)));
 }
+
+#[test]
+fn a_route_that_cannot_leave_a_drained_gateway_is_not_where_it_belongs() {
+    let mut cluster = Cluster::reference();
+    cluster.told(super::trials::drain());
+
+    let plan = cluster.plan(&Evidence::healthy(&cluster.state.policy).tunnel_down(2, 60_000));
+    assert_eq!(plan.routes[&route(1)].desired, Some(tunnel(1)));
+    assert!(next_of(&cluster, &plan, 1).is_some());
+}
