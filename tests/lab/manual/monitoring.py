@@ -99,7 +99,9 @@ def logs_and_history(site: Installation, logs: Section, history: Section):
     would_have = site.type(history.command("--would-have"))
     expect("the failover counts as one of observe mode", "intended" in would_have, False)
 
-    pause = '(sleep 2; arbiterctl pause --reason "while it follows" --yes) >/dev/null 2>&1 &'
+    # The pause begins when the first event has been printed, and the reader ends at its event.
+    pause = 'arbiterctl pause --reason "while it follows" --yes </dev/null >/dev/null 2>&1'
+    reader = f"{{ read -r && {pause} && grep -m 1 'while it follows'; kill $(cat follower); }}"
     follow = history.command("events --follow")
-    expect_words(site.type(follow, replace={follow: f"timeout --foreground 8 {follow}"}, before=pause, code=124), "while it follows")
+    expect_words(site.type(follow, replace={follow: f"sh -c 'echo $$ >follower; exec {follow}' | {reader}"}), "while it follows")
     site.type("arbiterctl resume")
