@@ -189,10 +189,7 @@ impl<'a> Assessor<'a> {
     fn sees_all_replies(&self, route: &Route, result: &Measurement) -> bool {
         route.paths.iter().filter(|path| **path != result.key.path).all(|path| {
             let is_down = self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
-            let watches = |facts: &NodeFacts| {
-                facts.heard_for_ms >= result.age_ms && !facts.forwarded_probes.measured.is_empty()
-            };
-            is_down || self.heard_gateway(path).is_some_and(watches)
+            is_down || self.heard_gateway(path).is_some_and(|facts| has_watched_for(facts, result.age_ms))
         })
     }
 
@@ -261,6 +258,12 @@ impl<'a> Assessor<'a> {
             .get(&node)
             .filter(|_| freshness(self.policy, self.evidence, node) == Freshness::Fresh)
     }
+}
+
+/// A node is heard some time before it watches for replies. Its own results show since when it has.
+fn has_watched_for(gateway: &NodeFacts, ms: u64) -> bool {
+    let mut results = gateway.forwarded_probes.measured.iter();
+    gateway.heard_for_ms >= ms && results.any(|result| result.for_ms.max(result.age_ms) >= ms)
 }
 
 fn fails(result: &Measurement, loss: Loss, place: Place) -> Assessment {

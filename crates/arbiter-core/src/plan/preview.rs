@@ -14,7 +14,7 @@ use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::return_path::{self, Asymmetry};
 use crate::state::{BATCH_LIMIT, ClusterState, refuse_errors};
 use crate::verdict;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many plans are carried out in a row: one moves the routes, the next one stops their gateway. Two are a reserve.
 const ROUNDS: usize = 4;
@@ -38,6 +38,8 @@ pub struct Preview {
     pub held: Option<Blocker>,
     /// The routes whose answers would no longer take the way of their packets.
     pub asymmetric: Vec<Asymmetry>,
+    /// The paths that would get a route although traffic has stopped on them before.
+    pub tried_again: BTreeSet<PathId>,
 }
 
 /// One call that would be made.
@@ -119,7 +121,16 @@ pub fn preview(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> P
 
     let mut asymmetric = after.asymmetric;
     asymmetric.retain(|new| before.asymmetric.binary_search(new).is_err());
-    Preview { answer, follows, prevents, routes, quiet, start_to_come, held, asymmetric }
+
+    let tried_again =
+        follows.iter().filter_map(|step| black_hole_of(situation.state, &step.action)).collect();
+    Preview { answer, follows, prevents, routes, quiet, start_to_come, held, asymmetric, tried_again }
+}
+
+/// The path to which this action moves a route, if its last trial has failed.
+fn black_hole_of(state: &ClusterState, action: &Action) -> Option<PathId> {
+    let Action::SetRoute { path, .. } = action else { return None };
+    state.black_hole(path).map(|_| path.clone())
 }
 
 fn is_of(action: &Action, id: &RouteId) -> bool {

@@ -145,7 +145,10 @@ fn reply_of(policy: &Policy, preview: Preview) -> v1::PreviewReply {
         why: view.why,
     };
     let held = preview.held.iter().map(|held| format!("no route moves now: {held}"));
-    let cautions = held.chain(say_asymmetries(&preview.asymmetric)).collect();
+    let tried_again = preview.tried_again.iter().map(|path| {
+        format!("traffic stopped on {path} the last time. Unless that is repaired, it stops again until the rollback")
+    });
+    let cautions = held.chain(tried_again).chain(say_asymmetries(&preview.asymmetric)).collect();
     v1::PreviewReply {
         accepted: refusal.is_empty(),
         refusal,

@@ -263,6 +263,22 @@ fn replies_that_take_a_congested_line_are_not_missed_on_the_other_one() {
 }
 
 #[test]
+fn replies_that_a_booting_gateway_has_not_watched_for_are_not_missed_on_the_other_one() {
+    let comes_unseen = |hop: &Hop| hop.route == 3 && hop.is_for_host && hop.stage == Stage::Returned;
+
+    for boot_ticks in (10..60).step_by(5) {
+        let mut network = Network { has_firewalls: false, ..Network::steady() };
+        for _ in 0..boot_ticks {
+            network.measure(&comes_unseen);
+            *network.sender(2) = Sender::new(NodeId(2));
+        }
+
+        network.preferred = Some(2);
+        assert_eq!(network.run(SHOWN_MS, |_| false), [], "{boot_ticks}");
+    }
+}
+
+#[test]
 fn only_the_dropped_subnet_leaves_and_it_returns_after_the_repair() {
     let mut network = Network::steady();
     assert_eq!(network.run(STEADY_MS, |hop| hop.gateway == 1 && FAULTS[0].1(hop)), [Cause::Failover]);
@@ -354,6 +370,20 @@ fn return_traffic_that_does_not_follow_ends_a_move_only_behind_firewalls() {
         network.run(STEADY_MS, |_| false);
         assert_eq!(result(&network.cluster, 1), Some(expected));
     }
+}
+
+#[test]
+fn the_preview_of_a_drain_that_was_rolled_back_names_the_path_that_is_tried_again() {
+    let mut network = Network { preferred: Some(1), ..Network::steady() };
+    let tried_again = |network: &Network| {
+        let seen = network.seen(&network.cluster);
+        super::preview::asks(&network.cluster, &seen, drain()).tried_again
+    };
+    assert_eq!(tried_again(&network), [].into());
+
+    network.cluster.told(drain());
+    network.run(STEADY_MS, |_| false);
+    assert_eq!(tried_again(&network), [tunnel(2)].into());
 }
 
 #[test]
