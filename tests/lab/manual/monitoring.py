@@ -101,7 +101,7 @@ def logs_and_history(site: Installation, logs: Section, history: Section):
 
     # The pause begins when the first event has been printed, and the reader ends at its event.
     pause = 'arbiterctl pause --reason "while it follows" --yes </dev/null >/dev/null 2>&1'
-    reader = f"{{ read -r && {pause} && grep -m 1 'while it follows'; kill $(cat follower); }}"
+    reader = f"{{ read -r first && {pause} && grep -m 1 'while it follows'; kill $(cat follower); }}"
     follow = history.command("events --follow")
     expect_words(site.type(follow, replace={follow: f"sh -c 'echo $$ >follower; exec {follow}' | {reader}"}), "while it follows")
     site.type("arbiterctl resume")
