@@ -17,12 +17,16 @@ const fn allowed(name: &'static str, uses: &'static [&'static str]) -> Allowed {
 
 const TABLE: &[Allowed] = &[
     Allowed { name: "arbiter-core", uses: &[], tests_use: &["arbiter-guarantees", "arbiter-reference"] },
-    Allowed { name: "arbiter-config", uses: &["arbiter-core"], tests_use: &["arbiter-reference"] },
+    Allowed {
+        name: "arbiter-config",
+        uses: &["arbiter-core"],
+        tests_use: &["arbiter-reference", "arbiter-releases"],
+    },
     allowed("arbiter-proto", &["arbiter-core"]),
     Allowed {
         name: "arbiter-raft",
         uses: &["arbiter-core", "arbiter-proto"],
-        tests_use: &["arbiter-isolation", "arbiter-reference"],
+        tests_use: &["arbiter-isolation", "arbiter-reference", "arbiter-releases"],
     },
     // Its tests and the simulation run on the same EC2, and are checked alike.
     Allowed {
@@ -108,7 +112,14 @@ const TABLE: &[Allowed] = &[
             "arbiter-tls",
             "arbiter-web",
         ],
-        tests_use: &["arbiter-isolation", "arbiter-lab", "arbiter-pki", "arbiter-reference", "arbiterctl"],
+        tests_use: &[
+            "arbiter-isolation",
+            "arbiter-lab",
+            "arbiter-pki",
+            "arbiter-reference",
+            "arbiter-releases",
+            "arbiterctl",
+        ],
     },
     Allowed {
         name: "arbiterctl",
@@ -128,6 +139,7 @@ const TABLE: &[Allowed] = &[
     allowed("arbiter-isolation", &[]),
     // It knows only the core, so that the tests of every crate can use it.
     allowed("arbiter-reference", &["arbiter-core"]),
+    allowed("arbiter-releases", &[]),
     allowed("arbiter-simulated-ec2", &["arbiter-core", "arbiter-control", "arbiter-guarantees"]),
     // `proto`, `tls` and `access`, because it sends requests to the nodes like any client. `setup`, because its strongSwans run on the same
     // files as those of users.
@@ -214,8 +226,8 @@ const USED_BY_ONE: &[(&str, &str, &str)] = &[
     ("zbus", "arbiterd", "only a node delays the shutdown of its host"),
 ];
 
-/// The core has no I/O, clock or randomness, and no dependency that would give it access to them.
-const CORE_USES: &[&str] = &["base64", "fnv", "serde", "thiserror"];
+/// The core has no I/O, clock or randomness, and no dependency that would give it access to them. Of `time`, it uses only the calendar.
+const CORE_USES: &[&str] = &["base64", "fnv", "ipnet", "serde", "strsim", "thiserror", "time"];
 
 struct Edge {
     from: String,

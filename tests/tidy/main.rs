@@ -8,10 +8,10 @@ mod alarm_page;
 mod alarms;
 mod bad_days;
 mod claims;
-mod compat;
 mod configuration;
 mod conventions;
 mod dependencies;
+mod earlier_releases;
 mod ec2_calls;
 mod ec2_page;
 #[path = "../sim/src/cluster/exemption.rs"]

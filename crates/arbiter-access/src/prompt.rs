@@ -32,7 +32,7 @@ pub fn read_secret(what: &str, input: &mut dyn BufRead, prompts: &mut dyn Write)
     };
     read.with_context(|| format!("can't read {what}"))?;
 
-    let text = arbiter_config::decode(bytes).map_err(|why| anyhow::anyhow!("can't read {what}: {why}"))?;
+    let text = arbiter_config::decode(&bytes).map_err(|why| anyhow::anyhow!("can't read {what}: {why}"))?;
     let text = arbiter_config::trimmed(&text);
     ensure!(!text.is_empty(), "{what} is missing: paste it, or give a file with `< FILE`");
     Ok(text.to_owned())

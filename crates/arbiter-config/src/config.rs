@@ -2,13 +2,14 @@
 
 mod tunnel_values;
 
-pub use tunnel_values::{IkeId, Ipv4Net, TunnelName};
+pub use tunnel_values::{IkeId, TunnelName};
 
 use crate::ConfigProblem;
 use arbiter_core::command::Mode;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::Policy;
 use arbiter_core::{choice, numbers};
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};

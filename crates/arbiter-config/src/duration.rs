@@ -1,6 +1,6 @@
 //! Durations as people write them: `250ms`, `2s`, `10m`, `1h30m`.
 
-use crate::lookalike::{inside, plain, trimmed, visible};
+use crate::characters::{NotAscii, trimmed, visible};
 use arbiter_core::time::ExactMs;
 
 /// The text is not a duration.
@@ -16,10 +16,10 @@ pub struct NotADuration {
 /// # Errors
 /// [`NotADuration`], with a correction.
 pub fn duration_ms(text: &str) -> Result<u64, NotADuration> {
-    parse(text).map_err(|bad| match inside(text) {
-        Some((_, lookalike)) => NotADuration {
-            message: format!("`{}` is not a duration: {}", visible(text), lookalike.in_value()),
-            help: format!("write `{}`", plain(text)),
+    parse(text).map_err(|bad| match NotAscii::find(trimmed(text)) {
+        Some(wrong) => NotADuration {
+            message: format!("`{}` is not a duration: {wrong}", visible(text)),
+            help: "type it again".to_owned(),
         },
         // On a command line the value needs no quotes.
         None => NotADuration { message: bad.message, help: bad.help.replace('"', "") },
@@ -140,11 +140,11 @@ mod tests {
         let said = |text: &str| duration_ms(text).unwrap_err().to_string();
         assert_eq!(
             said("３0m"),
-            "`３0m` is not a duration: `３` is a fullwidth character (U+FF13), not `3`; write `30m`"
+            "`３0m` is not a duration: `３` is not an ASCII character (U+FF13); type it again"
         );
         assert_eq!(
             said("3\u{200b}0m"),
-            "`3<U+200B>0m` is not a duration: there is an invisible zero-width space (U+200B) in it; write `30m`"
+            "`3<U+200B>0m` is not a duration: the invisible character U+200B is not ASCII; type it again"
         );
     }
 

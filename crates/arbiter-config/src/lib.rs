@@ -5,13 +5,14 @@
 //! milliseconds instead of durations.
 //!
 //! A file is read in three steps. Each problem has its line, its column and a correction:
-//! 1. Syntax: if the file is not valid TOML, no other problems are reported. `syntax` names what a copy has changed.
+//! 1. Syntax: if the file is not valid TOML, no other problems are reported.
 //! 2. Form (`reader`, `sections`, `keys`): unknown keys, types, units, limits, names of nodes. A key that is almost right is read as if it
 //!    were right, so that one mistake gives one problem.
 //! 3. Meaning: the problems of `Policy::problems`, with their lines, except where step 2 has already found one.
 
 mod address;
 mod bare;
+mod characters;
 mod config;
 mod context;
 mod duration;
@@ -19,8 +20,6 @@ mod encoding;
 mod folder;
 mod ipv6;
 mod keys;
-mod lookalike;
-mod other_file;
 mod parse;
 mod problem;
 mod profile;
@@ -29,22 +28,21 @@ mod reader;
 mod rendered;
 mod replace;
 mod sections;
-mod syntax;
+mod toml_error;
 mod update;
 mod writer;
 
 pub use address::host_and_port;
+pub use characters::{trimmed, typed, visible};
 pub use config::{
-    Config, DetourConfig, Ec2Config, FollowConfig, IkeId, Ipv4Net, LinkConfig, Loaded, LocalConfig,
-    LogConfig, LogFormat, RaftTiming, ReturnRoute, Returned, Seed, SharedTunnel, TlsConfig, TlsFiles,
-    TunnelBgp, TunnelConfig, TunnelName, is_loopback,
+    Config, DetourConfig, Ec2Config, FollowConfig, IkeId, LinkConfig, Loaded, LocalConfig, LogConfig,
+    LogFormat, RaftTiming, ReturnRoute, Returned, Seed, SharedTunnel, TlsConfig, TlsFiles, TunnelBgp,
+    TunnelConfig, TunnelName, is_loopback,
 };
 pub use duration::{NotADuration, duration_ms};
 pub use encoding::{NotText, decode};
 pub use ipv6::with_brackets;
 pub use keys::{Key, Section};
-pub use lookalike::{Lookalike, meant_flag, trimmed, typed, visible};
-pub use other_file::TextKind;
 pub use parse::{POLICY_BYTES_MAX, parse, parse_links, parse_new_policy, parse_policy, parse_tunnels};
 pub use problem::{ConfigProblem, LoadError, Position, Refused};
 pub use rendered::RenderedTable;
@@ -94,6 +92,6 @@ pub fn read_text(path: &Path, most: u64) -> Result<String, LoadError> {
     if size > most {
         return Err(LoadError::TooLarge { path: path.to_owned(), size, most });
     }
-    decode(std::fs::read(path).map_err(unreadable)?)
+    decode(&std::fs::read(path).map_err(unreadable)?)
         .map_err(|why| LoadError::NotText { path: path.to_owned(), why })
 }

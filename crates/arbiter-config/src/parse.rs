@@ -1,11 +1,11 @@
 //! Takes a text through the three steps, and returns the part of it that the caller needs.
 
+use crate::characters::trimmed;
 use crate::config::{Config, LinkConfig, Loaded, TunnelConfig};
 use crate::context::Context;
-use crate::lookalike::trimmed;
+use crate::problem;
 use crate::problem::{ConfigProblem, Refused};
 use crate::sections::{Document, Use};
-use crate::{problem, syntax};
 use arbiter_core::policy::{Level, Policy, Problem};
 use std::path::Path;
 
@@ -118,10 +118,7 @@ fn read_document(path: &Path, text: &str, purpose: Use, context: &mut Context) -
         context.error(None, "", what, "check that it is the right file");
         return Err(refused(path, text, std::mem::take(context)));
     }
-    Document::read(text, purpose, context).ok_or_else(|| {
-        syntax::explain(text, context);
-        refused(path, text, std::mem::take(context))
-    })
+    Document::read(text, purpose, context).ok_or_else(|| refused(path, text, std::mem::take(context)))
 }
 
 /// Adds the problems of the policy, and returns the warnings if there is no error.

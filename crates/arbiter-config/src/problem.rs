@@ -1,6 +1,6 @@
 //! The problems of a file, as they are printed: the position, the text of the line, the message and a correction.
 
-use crate::lookalike::{in_value_of_ascii, inside, not_ascii, plain, trimmed, visible};
+use crate::characters::{NotAscii, trimmed, visible};
 use arbiter_core::policy::Level;
 use std::fmt;
 use std::ops::Range;
@@ -135,7 +135,7 @@ pub(crate) struct Found {
 impl Found {
     /// Adds to an error about a string which character in it only looks right. Without this, the message shows a value in which
     /// people see nothing wrong.
-    fn name_lookalike(&mut self, text: &str) {
+    fn name_character(&mut self, text: &str) {
         let Some(span) = self.span.clone().filter(|_| self.level == Level::Error) else { return };
         let written = text.get(span.clone()).unwrap_or_default();
         let Some(quote) = written.chars().next().filter(|c| matches!(c, '"' | '\'')) else { return };
@@ -143,22 +143,11 @@ impl Found {
         if !self.message.contains(trimmed(value)) {
             return;
         }
-        let (at, found) = if let Some((at, lookalike)) = inside(value) {
-            self.message = format!("{}: {}", self.message, lookalike.in_value());
-            // The help for a wrong type says how to write any value of this type, and that for a value with a space leaves the
-            // space out where it must be.
-            if !self.message.starts_with("expected ") && lookalike.meant != Some(' ') {
-                self.help = Some(format!("write `{}`", plain(value)));
-            }
-            (at, lookalike.found)
-        } else if let Some((at, letter)) = not_ascii(value) {
-            self.message = format!("{}: {}", self.message, in_value_of_ascii(letter));
-            (at, letter)
-        } else {
-            return;
-        };
-        let start = span.start + (written.len() - written.trim_start_matches(quote).len()) + at;
-        self.span = Some(start..start + found.len_utf8());
+        let Some(wrong) = NotAscii::find(value) else { return };
+
+        self.message = format!("{}: {wrong}", self.message);
+        let start = span.start + (written.len() - written.trim_start_matches(quote).len()) + wrong.offset;
+        self.span = Some(start..start + wrong.character.len_utf8());
     }
 }
 
@@ -172,7 +161,7 @@ const CUT: char = '…';
 
 /// Finds the lines of all problems, and sorts by them. Problems without a line come last.
 pub(crate) fn locate(path: &Path, text: &str, mut found: Vec<Found>) -> Vec<ConfigProblem> {
-    found.iter_mut().for_each(|found| found.name_lookalike(text));
+    found.iter_mut().for_each(|found| found.name_character(text));
     found.sort_by_key(|found| found.span.as_ref().map_or(usize::MAX, |span| span.start));
     let file = path.display().to_string();
     let mut lines = Lines::of(text);

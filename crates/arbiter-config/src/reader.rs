@@ -1,10 +1,10 @@
 //! Reads TOML tables key by key, so that every problem is found, with its position.
 
 use crate::bare;
+use crate::characters::{trimmed, visible};
 use crate::context::Context;
 use crate::duration;
 use crate::keys::{Holds, Key, Section, Without};
-use crate::lookalike::{inside, plain, trimmed, visible};
 use crate::profile::Profile;
 use arbiter_core::policy::{Choice, Number, nearest, outside, suggestion};
 use std::collections::BTreeMap;
@@ -172,29 +172,19 @@ impl<'c, 'd> Table<'c, 'd> {
     /// A string in which every character counts, such as a path. Characters that are hard to see get a warning.
     pub(crate) fn exact_text(&mut self, key: Key) -> Option<&'d str> {
         let text = self.text_as_written(key)?;
-        self.warn_of_lookalikes(key, text);
+        self.warn_of_invisible(key, text);
         Some(text)
     }
 
-    /// Warns of characters that only look right, in a value that has no form to check.
-    pub(crate) fn warn_of_lookalikes(&mut self, key: Key, text: &str) {
-        let what = match inside(text) {
-            Some((_, lookalike)) => lookalike.in_value(),
-            None => return self.warn_of_ends(key, text),
-        };
-        self.warn(key, text, &what, &plain(text));
-    }
-
-    fn warn_of_ends(&mut self, key: Key, text: &str) {
-        if trimmed(text) != text {
-            self.warn(key, text, "it begins or ends with a space or an invisible character", trimmed(text));
+    /// Warns of characters that people don't see, in a value that has no form to check.
+    pub(crate) fn warn_of_invisible(&mut self, key: Key, text: &str) {
+        let shown = visible(text);
+        if shown != text || trimmed(text) != text {
+            let place = self.place(key.field);
+            let message =
+                format!("`{shown}` is used as it is written, with its spaces or invisible characters");
+            self.context.warning_at(&place, message, "if that is not meant, type it again".to_owned());
         }
-    }
-
-    fn warn(&mut self, key: Key, text: &str, what: &str, meant: &str) {
-        let place = self.place(key.field);
-        let message = format!("`{}` is used as it is written: {what}", visible(text));
-        self.context.warning_at(&place, message, format!("if that is not meant, write `{meant}`"));
     }
 
     /// The name of a cluster, which may be any text.
@@ -202,7 +192,7 @@ impl<'c, 'd> Table<'c, 'd> {
     /// Nothing is removed, because the certificates of the cluster and the clusters that follow it have the same name.
     pub(crate) fn name_of_cluster(&mut self, key: Key) -> String {
         let text = self.text_as_written(key).unwrap_or_default();
-        self.warn_of_ends(key, text);
+        self.warn_of_invisible(key, text);
         text.to_owned()
     }
 
@@ -279,7 +269,10 @@ impl<'c, 'd> Table<'c, 'd> {
 
     fn given_integer(&mut self, key: Key, value: &DeValue<'_>) -> Option<u64> {
         let Some(integer) = value.as_integer() else {
-            let meant = value.as_str().map(plain).filter(|text| text.parse::<u64>().is_ok());
+            let meant = value
+                .as_str()
+                .map(|text| trimmed(text).to_owned())
+                .filter(|text| text.parse::<u64>().is_ok());
             self.wrong_type(key, key.field, value, "an integer", &meant.unwrap_or_else(|| key.example()));
             return None;
         };

@@ -11,7 +11,7 @@ mod table;
 
 pub use merge::{Merged, with_policy_change};
 
-use crate::lookalike::trimmed;
+use crate::characters::trimmed;
 use crate::parse::{parse, parse_policy};
 use crate::render_policy;
 use crate::sections::active_tunnel;

@@ -284,8 +284,7 @@ impl Calls {
             intents.push(intent);
         }
         let actions = intents.iter().map(|intent| &intent.action);
-        let recorded = evidence.to_record(by.state, by.state.log_at(by.stamp().elapsed_ms));
-        propose_intents(check::evidence_for(by.state, &recorded, actions), intents, by);
+        propose_intents(check::evidence_for(by.state, evidence, actions), intents, by);
     }
 
     /// A planted bug: intents without an answer are proposed again under the same ids.
@@ -405,11 +404,10 @@ impl Calls {
             return;
         }
         let stamp = by.stamp();
-        let rules_version = by.state.rules_version;
         proposals.propose(EntryKind::Outcomes, by.tasks, by.now, || {
             let outcome = |(order, call): (u64, &mut Record)| {
                 call.progress = Progress::Recording { order };
-                Some((call.stages.id, call.stages.outcome.clone()?.for_rules(rules_version)))
+                Some((call.stages.id, call.stages.outcome.clone()?))
             };
             Command::Outcomes { stamp, outcomes: ended.into_iter().filter_map(outcome).collect() }
         });

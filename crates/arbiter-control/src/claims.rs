@@ -2,7 +2,6 @@
 //!
 //! Nothing waits for this. A failover is planned and made whether or not a tag can be written.
 
-use crate::compat;
 use crate::tasks::Tasks;
 use arbiter_core::command::Record;
 use arbiter_core::ids::LogIndex;
@@ -41,7 +40,7 @@ impl Claims {
     /// Finds the writes that are due, and returns the new claims to record. Only a read or a log entry can change these.
     pub fn plan(&mut self, situation: &Situation<'_>, now: MonoMs) -> Vec<Record> {
         let state = situation.state;
-        if self.found_at == Some(state.applied.index) || !compat::records_claims(state) {
+        if self.found_at == Some(state.applied.index) || !state.takes_new_entries() {
             return Vec::new();
         }
 

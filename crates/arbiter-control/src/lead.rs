@@ -9,6 +9,7 @@ use arbiter_core::evidence::Ending;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, IntentId, NodeId, RouteId, Term};
 use arbiter_core::leadership::{self, Candidacy, FailedMoves, Move, Standing, UNFIT_AFTER_MS};
+use arbiter_core::state::LAST_RELEASED_RULES;
 use arbiter_core::state::{ClusterState, DrainTime};
 use arbiter_core::time::{HumanMs, LogMs, MonoMs};
 
@@ -110,7 +111,10 @@ impl Leadership {
 
     /// Whether this process may plan and act now.
     pub fn may_act(&self, observed: &Observed, now: MonoMs) -> bool {
-        self.is_established(observed) && !self.is_silent(now) && observed.has_heard_majority()
+        self.is_established(observed)
+            && !self.is_silent(now)
+            && observed.has_heard_majority()
+            && observed.state.rules_version >= LAST_RELEASED_RULES
     }
 
     /// Whether new intents must wait for a transfer.

@@ -14,7 +14,6 @@
 mod arbiter;
 mod calls;
 mod claims;
-mod compat;
 mod control;
 mod counters;
 mod digest;

@@ -1,7 +1,6 @@
 //! What this node knows: the replicated state, the state of Raft, the reports of all nodes, what the provider shows, and its permissions.
 
 use crate::claims::Claims;
-use crate::compat;
 use crate::digest::Digest;
 use crate::log_clock::LogClock;
 use crate::permissions::Permissions;
@@ -422,8 +421,7 @@ impl Observed {
 
     /// The detours that gateways report, as notes for the history.
     pub fn detours(&self, now: MonoMs) -> Vec<(NodeId, Note)> {
-        let gateways = self.policy().gateways.iter().filter(|_| compat::records_detours(&self.state));
-        let detours = gateways.filter_map(|gateway| {
+        let detours = self.policy().gateways.iter().filter_map(|gateway| {
             let through = self.report_table.report(gateway.node)?.detour.say()?;
             self.hears(gateway.node, now)
                 .then(|| (gateway.node, Note::Detour { gateway: gateway.id.clone(), through }))
@@ -451,7 +449,6 @@ impl Observed {
             followed: followed.and_then(|cluster| self.report_table.heard(cluster, now)),
             yielded: self.claims.owners.yielded(&self.state, now),
         }
-        .for_rules(self.state.rules_version)
     }
 }
 

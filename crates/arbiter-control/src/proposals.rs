@@ -3,7 +3,6 @@
 //! Of each [`EntryKind`], only one proposal is in progress at a time, and one without effect is not repeated at once. There is always an
 //! answer, because the task that proposes has a time limit. A new tenure does not wait for the answers to the old one.
 
-use crate::compat;
 use crate::lead::Tenure;
 use crate::planted::{Bug, planted};
 use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
@@ -11,7 +10,7 @@ use arbiter_core::command::{Applied, Command, Note, Record, Stamp};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{NodeId, ResourceId, RouteId};
 use arbiter_core::plan::{Adoption, Plan, PlannedAction};
-use arbiter_core::state::ClusterState;
+use arbiter_core::state::{BATCH_LIMIT, ClusterState};
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -141,9 +140,7 @@ impl Proposals {
 
     /// The routes whose observed path is being adopted. A plan must not change them.
     pub fn adopting(&self, state: &ClusterState) -> impl Iterator<Item = ResourceId> {
-        self.adopting
-            .iter()
-            .filter_map(|route| state.policy.route(route).map(|route| state.resource_of(route)))
+        self.adopting.iter().filter_map(|route| state.policy.route(route).map(|route| route.resource()))
     }
 
     /// Records everything in a plan that needs no call. `advised` are the actions that are not made in observe mode.
@@ -187,20 +184,21 @@ impl Proposals {
     }
 
     /// Proposes what is to be written down, in one entry. Raft stores entries one by one, and sends no heartbeats while more of them wait.
-    /// So on a slow disk many small entries would cost the leadership. Older nodes can read only one record in an entry.
+    /// So on a slow disk many small entries would cost the leadership.
     fn keep_books(&mut self, plan: &Plan, notes: Vec<(Topic, Note)>, by: &mut Proposer<'_>) {
         if !self.is_free(EntryKind::Records, by.now) {
             return;
         }
-        let most = compat::records_per_entry(by.state);
         let mut records: Vec<Record> =
-            plan.trials.results.iter().chain(&plan.yielded_moves).take(most).cloned().collect();
-        for Adoption { route, path, reason } in plan.adoptions.iter().take(most - records.len()).cloned() {
+            plan.trials.results.iter().chain(&plan.yielded_moves).take(BATCH_LIMIT).cloned().collect();
+        for Adoption { route, path, reason } in
+            plan.adoptions.iter().take(BATCH_LIMIT - records.len()).cloned()
+        {
             tracing::info!(%route, %path, %reason, "adopting the observed path");
             self.adopting.push(route.clone());
             records.push(Record::Adoption { route, path, reason });
         }
-        for (topic, note) in notes.into_iter().take(most - records.len()) {
+        for (topic, note) in notes.into_iter().take(BATCH_LIMIT - records.len()) {
             if let Note::Advice { action, cause, reasons } = &note {
                 let reasons = reasons.join("; ");
                 tracing::info!(?action, %cause, %reasons, "observe mode: not doing this");
@@ -208,16 +206,10 @@ impl Proposals {
             self.noting.push((topic, note.clone()));
             records.push(Record::Note(note));
         }
-        let stamp = by.stamp();
-        let command = match records.as_slice() {
-            [] => return,
-            [Record::Adoption { route, path, reason }] => {
-                Command::Adopt { stamp, route: route.clone(), path: path.clone(), reason: reason.clone() }
-            }
-            [Record::Note(note)] => Command::Note { stamp, note: note.clone() },
-            _ => Command::Records { stamp, records },
-        };
-        self.propose(EntryKind::Records, by.tasks, by.now, || command);
+        if !records.is_empty() {
+            let stamp = by.stamp();
+            self.propose(EntryKind::Records, by.tasks, by.now, || Command::Records { stamp, records });
+        }
     }
 
     /// The drift, advice and detours that are not in the history yet. Each is written once, as long as it stays the same.

@@ -21,7 +21,7 @@ pub struct AccessCopy<'a> {
 /// What a node answers to one that has no leader.
 #[derive(Debug, Clone, Copy)]
 pub struct Offer<'a> {
-    /// The cluster whose log has this list. `None` for a file, and from released versions.
+    /// The cluster whose log has this list. `None` for a file.
     pub cluster: Option<&'a ClusterId>,
     pub list: &'a AccessList,
 }
@@ -54,7 +54,7 @@ impl AccessCopy<'_> {
         let may_be_ours = match offer.cluster {
             _ if self.state.access.is_unused() => true,
             Some(cluster) => self.state.cluster_id.as_ref() == Some(cluster),
-            None => !self.state.has_member_records(),
+            None => false,
         };
         may_be_ours && offer.list.serial > self.list.serial && !self.predates_own_key(offer.list)
     }

@@ -1,23 +1,18 @@
 //! Route destinations: whether two texts mean the same one, and whether one is inside another.
 
+use ipnet::{IpNet, Ipv4Net};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 /// The destination of a route: an IPv4 or IPv6 network, or a prefix list (`pl-…`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub enum Destination {
     /// A network, without host bits, as EC2 stores it.
-    Network(Network),
+    Network(IpNet),
     /// A managed prefix list. The route table's description does not show what it contains.
     PrefixList(String),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Network {
-    address: IpAddr,
-    prefix_len: u8,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -35,36 +30,29 @@ impl Destination {
         if text.starts_with("pl-") {
             return Ok(Self::PrefixList(text.to_owned()));
         }
-        Network::parse(text).map(Self::Network).ok_or_else(|| NotADestination(text.to_owned()))
+        let network: IpNet = text.parse().map_err(|_| NotADestination(text.to_owned()))?;
+        Ok(Self::Network(network.trunc()))
     }
 
     /// The destination that has only this address.
     pub fn of(address: IpAddr) -> Self {
-        let prefix_len = if address.is_ipv4() { 32 } else { 128 };
-        Self::Network(Network { address, prefix_len })
-    }
-
-    /// The reverse of [`Self::ipv4`]. `None` if the prefix is too long.
-    pub fn of_ipv4((address, prefix_len): (Ipv4Addr, u8)) -> Option<Self> {
-        Some(Self::Network(Network { address: masked(address.into(), prefix_len)?, prefix_len }))
+        Self::Network(address.into())
     }
 
     /// Whether an address is in it. Always false for a prefix list, because its content is not known here.
     pub fn contains(&self, address: IpAddr) -> bool {
-        matches!(self, Self::Network(network) if network.contains(address))
+        matches!(self, Self::Network(network) if network.contains(&address))
     }
 
     /// Whether it contains all addresses of an IP version.
     pub fn is_everything(&self) -> bool {
-        matches!(self, Self::Network(network) if network.prefix_len == 0)
+        matches!(self, Self::Network(network) if network.prefix_len() == 0)
     }
 
-    /// The address and the length of the prefix; `None` if it is no IPv4 network.
-    pub fn ipv4(&self) -> Option<(Ipv4Addr, u8)> {
+    /// `None` if it is no IPv4 network.
+    pub fn ipv4(&self) -> Option<Ipv4Net> {
         match self {
-            Self::Network(Network { address: IpAddr::V4(address), prefix_len }) => {
-                Some((*address, *prefix_len))
-            }
+            Self::Network(IpNet::V4(network)) => Some(*network),
             _ => None,
         }
     }
@@ -73,7 +61,7 @@ impl Destination {
     /// known here.
     pub fn strictly_contains(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Network(outer), Self::Network(inner)) => outer.strictly_contains(*inner),
+            (Self::Network(outer), Self::Network(inner)) => outer != inner && outer.contains(inner),
             _ => false,
         }
     }
@@ -87,9 +75,15 @@ impl Destination {
     /// The length of the prefix: the longer, the more specific. Zero for a prefix list.
     pub fn prefix_len(&self) -> u8 {
         match self {
-            Self::Network(network) => network.prefix_len,
+            Self::Network(network) => network.prefix_len(),
             Self::PrefixList(_) => 0,
         }
+    }
+}
+
+impl From<Ipv4Net> for Destination {
+    fn from(network: Ipv4Net) -> Self {
+        Self::Network(network.trunc().into())
     }
 }
 
@@ -110,44 +104,9 @@ impl TryFrom<String> for Destination {
 impl fmt::Display for Destination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Network(network) => write!(f, "{}/{}", network.address, network.prefix_len),
+            Self::Network(network) => write!(f, "{network}"),
             Self::PrefixList(id) => f.write_str(id),
         }
-    }
-}
-
-impl Network {
-    fn parse(text: &str) -> Option<Self> {
-        let (address, prefix_len) = text.split_once('/')?;
-        let prefix_len: u8 = prefix_len.parse().ok()?;
-        let address = masked(address.parse().ok()?, prefix_len)?;
-        Some(Self { address, prefix_len })
-    }
-
-    fn contains(self, address: IpAddr) -> bool {
-        self.address.is_ipv4() == address.is_ipv4() && masked(address, self.prefix_len) == Some(self.address)
-    }
-
-    fn strictly_contains(self, inner: Self) -> bool {
-        self.address.is_ipv4() == inner.address.is_ipv4()
-            && self.prefix_len < inner.prefix_len
-            && masked(inner.address, self.prefix_len) == Some(self.address)
-    }
-}
-
-/// The address without its host bits; `None` if the prefix is longer than the address.
-fn masked(address: IpAddr, prefix_len: u8) -> Option<IpAddr> {
-    let len = u32::from(prefix_len);
-    match address {
-        IpAddr::V4(address) if len <= 32 => {
-            let mask = u32::MAX.checked_shl(32 - len).unwrap_or(0);
-            Some(IpAddr::V4((u32::from(address) & mask).into()))
-        }
-        IpAddr::V6(address) if len <= 128 => {
-            let mask = u128::MAX.checked_shl(128 - len).unwrap_or(0);
-            Some(IpAddr::V6((u128::from(address) & mask).into()))
-        }
-        _ => None,
     }
 }
 
@@ -166,7 +125,7 @@ mod tests {
         assert_eq!(destination("0.0.0.0/0").to_string(), "0.0.0.0/0");
         assert_eq!(destination("2001:DB8:0::1/32").to_string(), "2001:db8::/32");
         assert_ne!(destination("::/0"), destination("0.0.0.0/0"));
-        assert_eq!(destination("10.10.3.7/16").ipv4(), Some(([10, 10, 0, 0].into(), 16)));
+        assert_eq!(destination("10.10.3.7/16").ipv4(), "10.10.0.0/16".parse().ok());
         assert_eq!(["2001:db8::/32", "pl-1"].map(|text| destination(text).ipv4()), [None, None]);
     }
 

@@ -4,7 +4,6 @@
 //! node and at any later time. The one exception is the date of a [`ScheduledEvent`], which only people read.
 
 use crate::bgp_exchange::RouterSignal;
-use crate::compat::counters::Passage;
 use crate::connections::Sample;
 use crate::destination::Destination;
 use crate::follow::Heard;
@@ -13,6 +12,7 @@ use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use crate::line::LineQuality;
 use crate::ownership::Claimant;
 use crate::policy::{Policy, Subject, Target};
+use crate::retired;
 use crate::route_table::TableRoute;
 use crate::time::{UnixMs, Utc};
 use serde::{Deserialize, Serialize};
@@ -51,17 +51,16 @@ pub struct ProbeFact {
     pub state: Verdict,
     /// How long it had been in that state when the report was written. So it is a lower limit.
     pub for_ms: u64,
-    /// It has never had an answer, so it says nothing yet. Set since rules version 3.
+    /// It has never had an answer, so it says nothing yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
     /// If it is not `Up`: how long ago it last was, or was first heard of. Silence and restarts of the observer don't interrupt this
-    /// time. Set since rules version 3.
+    /// time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_up_ms: Option<u64>,
-    /// The probe is not `Up`, and its path depends on an address. The state above is what counts instead. Set under rules version 6 only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub excuse: Option<Excuse>,
-    /// What it has measured. Set since rules version 7.
+    pub excuse: Option<retired::Excuse>,
+    /// What it has measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<LineQuality>,
     /// How long ago its path began to lose packets in a row, or the router of its BGP session withdrew the site's networks. No rule of `apply`
@@ -71,16 +70,6 @@ pub struct ProbeFact {
     /// That of a BGP session. The log does not have it either.
     #[serde(skip)]
     pub router_signal: Option<RouterSignal>,
-}
-
-/// Why the losses of a probe say nothing about its path.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Excuse {
-    /// The other gateway has the address. The probe counts as `Up`, because the path can take over.
-    Standby,
-    /// The address is on its way, or the tunnel is being opened. The probe counts as `Unknown`.
-    Opening,
 }
 
 impl ProbeFact {
@@ -134,16 +123,13 @@ pub struct NodeFacts {
     pub ending: Ending,
     #[serde(default)]
     pub probes: BTreeMap<ProbeId, ProbeFact>,
-    /// Only logs with rules version 8 have this.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub passages: BTreeMap<PathId, Passage>,
-    /// Set since rules version 9.
+    pub passages: BTreeMap<PathId, retired::Passage>,
     #[serde(default, skip_serializing_if = "forwarded::Facts::is_empty")]
     pub forwarded_probes: forwarded::Facts,
-    /// Whether its pings through another gateway are answered. Logged since rules version 9.
+    /// Whether its pings through another gateway are answered.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub link_pings: BTreeMap<PathId, bool>,
-    /// Set since rules version 9.
     #[serde(default, skip_serializing_if = "Sample::is_empty")]
     pub connections: Sample<u64>,
     /// Its gateway's paths into which users' packets go. No rule of `apply` reads this, so the log does not have it.
@@ -315,7 +301,7 @@ pub struct Evidence {
     pub listening_ms: u64,
     /// The voters of the cluster. A majority of them, without the gateway's own node, can find a gateway `Down`.
     pub voters: BTreeSet<NodeId>,
-    /// Voters that answer, but lack entries that they should have stored. They are no help for a majority. Set since rules version 3.
+    /// Voters that answer, but lack entries that they should have stored. They are no help for a majority.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub behind: BTreeSet<NodeId>,
     /// The newest report of each node, direct or relayed.

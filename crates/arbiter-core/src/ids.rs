@@ -159,7 +159,7 @@ pub struct RouteKey {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceId {
     Route(RouteKey),
-    /// A route of which only the name is known, from an intent of before rules version 2.
+    /// A route of which only the name is known, from an intent of 0.1.0.
     NamedRoute(RouteId),
     /// An instance. If a gateway gets a new instance, calls on the old one do not affect it.
     Instance(InstanceId),

@@ -39,6 +39,5 @@ pub fn news(
             .or_else(|| policy.gateway_of_node(node).is_some_and(is_due).then_some(Notice::ScheduledEvent));
         (notice != recorded).then_some(Record::Notice { node, notice })
     };
-    let nodes = policy.nodes.iter().filter(|_| state.records_notices());
-    nodes.filter_map(|node| of_node(node.id)).collect()
+    policy.nodes.iter().filter_map(|node| of_node(node.id)).collect()
 }

@@ -457,7 +457,7 @@ rules! {
     "logtime.expiry-is-an-entry":
         "A time limit ends through a log entry, so that it ends on all nodes alike."
     "rules-version.all-voters":
-        "`rules_version` is raised only when all nodes of the cluster support the new version."
+        "`rules_version` is raised beyond that of the last release only when all nodes of the cluster support the new version."
     "tag.cluster-epoch-intent":
         "Each call carries a tag with the cluster, the epoch and the intent id."
 

@@ -2,7 +2,8 @@
 
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::route_table::TableRoute;
-use std::net::{IpAddr, Ipv4Addr};
+use ipnet::Ipv4Net;
+use std::net::IpAddr;
 
 /// A route table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub struct VpcSubnet {
     pub id: String,
     pub zone: String,
     /// Its first address, and the length of its prefix.
-    pub network: (Ipv4Addr, u8),
+    pub network: Ipv4Net,
 }
 
 impl VpcSubnet {

@@ -186,8 +186,7 @@ impl HostRoutes {
             None if stands => Ok(()),
             // A large table is read rarely, and this route is newer than the last read.
             None => {
-                let (address, length) = key.destination;
-                let key = format!("{address}/{length} metric {} table {}", key.metric, key.table);
+                let key = format!("{} metric {} table {}", key.destination, key.metric, key.table);
                 Err(SetRouteError::Conflict(key))
             }
         }

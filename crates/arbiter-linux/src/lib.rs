@@ -46,7 +46,7 @@ pub use netlink::way::Way;
 pub use permission::may_set_routes;
 pub use provider::{CarriedOut, Hosts, Linux, carry_out};
 pub use reconcile::reconcile;
-pub use route::{KernelRoute, Net, PROTOCOL};
+pub use route::{KernelRoute, PROTOCOL};
 pub use shadows::Shadows;
 pub use ways::{Arrival, LINK, WITHOUT_DETOUR, has_peers, own_way};
 pub use withdraw::withdraw;

@@ -29,10 +29,9 @@ pub struct Shown {
 /// The table, destination and metric of a route in the kernel. `None` if the policy's values are invalid, which
 /// validation prevents.
 pub(crate) fn route_key(route: &Route, linux: &Linux) -> Option<KernelRoute> {
-    let (address, length) = route.destination().split_once('/')?;
     Some(KernelRoute {
         table: kernel_table(route.table())?,
-        destination: (address.parse().ok()?, length.parse().ok()?),
+        destination: route.destination().parse().ok()?,
         via: None,
         dev: None,
         metric: linux.metric,

@@ -1,5 +1,6 @@
 //! A kernel route.
 
+use ipnet::Ipv4Net;
 use std::fmt;
 use std::net::Ipv4Addr;
 
@@ -7,20 +8,10 @@ use std::net::Ipv4Addr;
 /// and BIRD use 186 to 192 and 12, systemd uses 16.
 pub const PROTOCOL: u8 = 90;
 
-/// An IPv4 network: address and prefix length.
-pub type Net = (Ipv4Addr, u8);
-
-/// Whether all of the second network is in the first one.
-pub(crate) fn contains((wide, wide_length): Net, (address, length): Net) -> bool {
-    let mask = u32::MAX.checked_shl(32_u32.saturating_sub(wide_length.into())).unwrap_or(0);
-    wide_length <= length && u32::from(wide) & mask == u32::from(address) & mask
-}
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KernelRoute {
     pub table: u32,
-    /// The destination network: address and prefix length.
-    pub destination: (Ipv4Addr, u8),
+    pub destination: Ipv4Net,
     /// The next hop; `None` for a directly connected network.
     pub via: Option<Ipv4Addr>,
     /// The interface; `None` if the kernel chooses it.
@@ -63,8 +54,7 @@ impl KernelRoute {
 
 impl fmt::Display for KernelRoute {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (address, length) = self.destination;
-        write!(f, "{address}/{length}")?;
+        write!(f, "{}", self.destination)?;
         if let Some(via) = self.via {
             write!(f, " via {via}")?;
         }

@@ -1,8 +1,8 @@
 //! Routes of other programs that take traffic from ours.
 
 use crate::route::KernelRoute;
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 
 /// For each of some routes of ours, a route of another program that takes traffic from it: it has the same destination
 /// and is preferred, or its destination is a part of ours.
@@ -10,8 +10,8 @@ use std::net::Ipv4Addr;
 /// Only one is kept for each, because a full internet table can have a million of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Shadows {
-    /// By table, prefix length and network.
-    ours: BTreeMap<(u32, u8, u32), Shadowed>,
+    /// By table and network.
+    ours: BTreeMap<(u32, Ipv4Net), Shadowed>,
     /// The prefix lengths of ours: a foreign route is looked up once for each.
     lengths: BTreeSet<u8>,
 }
@@ -27,10 +27,9 @@ impl Shadows {
     pub fn new(ours: impl IntoIterator<Item = KernelRoute>) -> Self {
         let mut shadows = Self::default();
         for route in ours {
-            let (address, length) = route.destination;
-            shadows.lengths.insert(length);
+            shadows.lengths.insert(route.destination.prefix_len());
             let shadowed = Shadowed { metric: route.metric, by: None };
-            shadows.ours.insert((route.table, length, masked(address, length)), shadowed);
+            shadows.ours.insert((route.table, route.destination.trunc()), shadowed);
         }
         shadows
     }
@@ -45,24 +44,26 @@ impl Shadows {
 
     /// The tables of ours.
     pub(crate) fn tables(&self) -> BTreeSet<u32> {
-        self.ours.keys().map(|(table, _, _)| *table).collect()
+        self.ours.keys().map(|(table, _)| *table).collect()
     }
 
     /// Whether a destination is one of ours or a part of one.
-    pub fn concerns(&self, table: u32, destination: (Ipv4Addr, u8)) -> bool {
+    pub fn concerns(&self, table: u32, destination: Ipv4Net) -> bool {
         self.around(table, destination).next().is_some()
     }
 
     /// Whether [`Self::add`] could keep a route to this destination.
-    pub(crate) fn seeks(&self, table: u32, destination: (Ipv4Addr, u8)) -> bool {
+    pub(crate) fn seeks(&self, table: u32, destination: Ipv4Net) -> bool {
         self.around(table, destination)
-            .any(|(length, shadowed)| shadowed.by.is_none() || length == destination.1)
+            .any(|(length, shadowed)| shadowed.by.is_none() || length == destination.prefix_len())
     }
 
     /// Ours that contain a destination, with their prefix lengths.
-    fn around(&self, table: u32, (address, length): (Ipv4Addr, u8)) -> impl Iterator<Item = (u8, &Shadowed)> {
-        let place = move |ours: &u8| (table, *ours, masked(address, *ours));
-        self.lengths.range(..=length).filter_map(move |ours| Some((*ours, self.ours.get(&place(ours))?)))
+    fn around(&self, table: u32, destination: Ipv4Net) -> impl Iterator<Item = (u8, &Shadowed)> {
+        let place = move |ours: &u8| (table, widened(destination, *ours));
+        self.lengths
+            .range(..=destination.prefix_len())
+            .filter_map(move |ours| Some((*ours, self.ours.get(&place(ours))?)))
     }
 
     /// Keeps a route of another program if it takes traffic from one of ours.
@@ -70,9 +71,9 @@ impl Shadows {
         if other.is_ours() {
             return;
         }
-        let (address, length) = other.destination;
+        let length = other.destination.prefix_len();
         for ours in self.lengths.range(..=length) {
-            let Some(shadowed) = self.ours.get_mut(&(other.table, *ours, masked(address, *ours))) else {
+            let Some(shadowed) = self.ours.get_mut(&(other.table, widened(other.destination, *ours))) else {
                 continue;
             };
             let metric = shadowed.metric;
@@ -80,7 +81,8 @@ impl Shadows {
                 continue;
             }
             // A route with the same key is the one to name: it also prevents ours from being set.
-            let same_key = |route: &KernelRoute| route.destination.1 == *ours && route.metric == metric;
+            let same_key =
+                |route: &KernelRoute| route.destination.prefix_len() == *ours && route.metric == metric;
             if shadowed.by.as_ref().is_none_or(|known| same_key(other) && !same_key(known)) {
                 shadowed.by = Some(other.clone());
             }
@@ -89,8 +91,7 @@ impl Shadows {
 
     /// The route of another program that takes traffic from this route of ours.
     pub(crate) fn on(&self, ours: &KernelRoute) -> Option<&KernelRoute> {
-        let (address, length) = ours.destination;
-        self.ours.get(&(ours.table, length, masked(address, length)))?.by.as_ref()
+        self.ours.get(&(ours.table, ours.destination.trunc()))?.by.as_ref()
     }
 
     /// The route of another program that has the place of this route of ours.
@@ -99,9 +100,9 @@ impl Shadows {
     }
 }
 
-fn masked(address: Ipv4Addr, length: u8) -> u32 {
-    let mask = u32::MAX.checked_shl(32 - u32::from(length.min(32))).unwrap_or(0);
-    u32::from(address) & mask
+/// The network around this one with a prefix that is no longer.
+fn widened(network: Ipv4Net, prefix_len: u8) -> Ipv4Net {
+    Ipv4Net::new(network.addr(), prefix_len).unwrap_or(network).trunc()
 }
 
 #[cfg(test)]
@@ -109,10 +110,11 @@ mod tests {
     use super::*;
     use crate::route::PROTOCOL;
     use arbiter_core::rules::proves;
+    use std::net::Ipv4Addr;
 
     fn route(network: [u8; 4], length: u8, metric: u32, protocol: u8) -> KernelRoute {
         let via = Some(Ipv4Addr::new(10, 10, 1, 100));
-        let destination = (network.into(), length);
+        let destination = Ipv4Net::new_assert(network.into(), length);
         KernelRoute { table: 254, destination, via, dev: Some("lan".into()), metric, protocol }
     }
 
@@ -145,14 +147,15 @@ mod tests {
     fn only_routes_to_our_destinations_or_parts_of_them_concern_us() {
         let shadows =
             Shadows::new([route([172, 16, 3, 0], 24, 10, PROTOCOL), route([10, 0, 0, 0], 8, 10, PROTOCOL)]);
-        let concerns = |network: [u8; 4], length| shadows.concerns(254, (network.into(), length));
+        let concerns =
+            |network: [u8; 4], length| shadows.concerns(254, Ipv4Net::new_assert(network.into(), length));
         assert!(
             concerns([172, 16, 3, 0], 24) && concerns([172, 16, 3, 7], 32) && concerns([10, 9, 0, 0], 16)
         );
         assert!(
             !concerns([172, 16, 0, 0], 16) && !concerns([172, 16, 4, 0], 24) && !concerns([0, 0, 0, 0], 0)
         );
-        assert!(!shadows.concerns(7, ([172, 16, 3, 0].into(), 24)), "another table");
+        assert!(!shadows.concerns(7, Ipv4Net::new_assert([172, 16, 3, 0].into(), 24)), "another table");
     }
 
     #[test]
@@ -164,8 +167,8 @@ mod tests {
             shadows.add(&route([part, 0, 0, 0], 8, 20, 4));
         }
         assert_eq!(shadows.on(&everything), Some(&route([1, 0, 0, 0], 8, 20, 4)));
-        assert!(!shadows.seeks(254, ([101, 0, 0, 0].into(), 8)), "one is enough");
-        assert!(shadows.seeks(254, ([0, 0, 0, 0].into(), 0)));
+        assert!(!shadows.seeks(254, Ipv4Net::new_assert([101, 0, 0, 0].into(), 8)), "one is enough");
+        assert!(shadows.seeks(254, Ipv4Net::new_assert([0, 0, 0, 0].into(), 0)));
         assert_eq!(shadows.in_place_of(&everything), None);
         let in_place = route([0, 0, 0, 0], 0, 10, 4);
         shadows.add(&in_place);

@@ -7,7 +7,7 @@ use crate::netlink::interface;
 use crate::netlink::rules::{self, Rule};
 use crate::netlink::tables::{self, Routes};
 use crate::netlink::way::{self, Packet, Way};
-use crate::route::{Net, contains};
+use ipnet::Ipv4Net;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
@@ -40,9 +40,9 @@ pub fn has_peers(interface: &str) -> bool {
 }
 
 /// Addresses that stand for a network. They are far from its ends, where routers, probed hosts and small subnets usually are.
-pub(crate) fn samples((address, length): Net) -> [Ipv4Addr; 2] {
-    let host_bits = u32::MAX.checked_shr(length.into()).unwrap_or(0);
-    [0x5555_5555, 0xaaaa_aaaa].map(|pattern| Ipv4Addr::from(u32::from(address) | (pattern & host_bits)))
+pub(crate) fn samples(network: Ipv4Net) -> [Ipv4Addr; 2] {
+    [0x5555_5555, 0xaaaa_aaaa]
+        .map(|pattern| network.addr() | (Ipv4Addr::from_bits(pattern) & network.hostmask()))
 }
 
 /// How packets reach this host that it shall forward.
@@ -72,7 +72,7 @@ impl Arrival {
     }
 
     /// The interface through which such packets for this network leave, or those for its widest part that has a way. Not the link.
-    pub(crate) fn exit_towards(&self, network: Net) -> io::Result<Option<String>> {
+    pub(crate) fn exit_towards(&self, network: Ipv4Net) -> io::Result<Option<String>> {
         if let Some(exit) = self.exit_of_sample(network)? {
             return Ok(Some(exit));
         }
@@ -84,7 +84,7 @@ impl Arrival {
         Ok(None)
     }
 
-    fn exit_of_sample(&self, network: Net) -> io::Result<Option<String>> {
+    fn exit_of_sample(&self, network: Ipv4Net) -> io::Result<Option<String>> {
         Ok(self.way_into(network)?.interface().filter(|name| *name != LINK).map(str::to_owned))
     }
 
@@ -92,7 +92,7 @@ impl Arrival {
     ///
     /// # Errors
     /// The kernel can't be asked.
-    pub fn way_into(&self, network: Net) -> io::Result<Way> {
+    pub fn way_into(&self, network: Ipv4Net) -> io::Result<Way> {
         self.way_to(samples(network)[0])
     }
 
@@ -121,7 +121,7 @@ impl Arrival {
     ///
     /// # Errors
     /// The kernel can't be asked.
-    pub fn forwards(&self, network: Net, interfaces: &[String], except: &[IpAddr]) -> io::Result<bool> {
+    pub fn forwards(&self, network: Ipv4Net, interfaces: &[String], except: &[IpAddr]) -> io::Result<bool> {
         if self.forwards_sample(network, interfaces, except)? {
             return Ok(true);
         }
@@ -139,7 +139,12 @@ impl Arrival {
         Ok(false)
     }
 
-    fn forwards_sample(&self, network: Net, interfaces: &[String], except: &[IpAddr]) -> io::Result<bool> {
+    fn forwards_sample(
+        &self,
+        network: Ipv4Net,
+        interfaces: &[String],
+        except: &[IpAddr],
+    ) -> io::Result<bool> {
         for to in samples(network) {
             if except.contains(&to.into()) {
                 continue;
@@ -171,13 +176,13 @@ impl Arrival {
 
 /// The parts of a network that a rule names, or one of these routes; the widest first. The network of an interface's
 /// own address is none of them: the kernel restores that route by itself.
-fn parts_of(network: Net, routes: &[Routes<'_>], rules: &[Rule]) -> io::Result<Vec<Net>> {
-    let mut parts: Vec<Net> = rules.iter().filter_map(|rule| rule.to).collect();
-    parts.retain(|part| contains(network, *part));
+fn parts_of(network: Ipv4Net, routes: &[Routes<'_>], rules: &[Rule]) -> io::Result<Vec<Ipv4Net>> {
+    let mut parts: Vec<Ipv4Net> = rules.iter().filter_map(|rule| rule.to).collect();
+    parts.retain(|part| network.contains(part));
 
     for routes in routes {
         tables::each(*routes, |route| {
-            if contains(network, route.destination) && !route.is_connected() {
+            if network.contains(&route.destination) && !route.is_connected() {
                 parts.push(route.destination);
             }
             // A router can have a million routes.
@@ -202,8 +207,8 @@ fn selects_from_vpc(rule: &Rule) -> bool {
     }
 }
 
-fn keep_widest(parts: &mut Vec<Net>) {
-    parts.sort_by_key(|(address, length)| (*length, *address));
+fn keep_widest(parts: &mut Vec<Ipv4Net>) {
+    parts.sort_by_key(|part| (part.prefix_len(), part.addr()));
     parts.dedup();
     parts.truncate(TRIED_MAX);
 }
@@ -214,7 +219,9 @@ mod tests {
 
     #[test]
     fn samples_are_in_both_halves_of_a_network() {
-        let of = |address: [u8; 4], length| samples((address.into(), length)).map(|sample| sample.octets());
+        let of = |address: [u8; 4], length| {
+            samples(Ipv4Net::new_assert(address.into(), length)).map(|sample| sample.octets())
+        };
         assert_eq!(of([10, 10, 0, 0], 16), [[10, 10, 85, 85], [10, 10, 170, 170]]);
         assert_eq!(of([10, 10, 3, 4], 30), [[10, 10, 3, 5], [10, 10, 3, 6]]);
         assert_eq!(of([10, 10, 3, 4], 32), [[10, 10, 3, 4]; 2]);

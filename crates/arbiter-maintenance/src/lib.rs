@@ -9,7 +9,6 @@
 //!
 //! The guards, and everything that is replicated, are in [`arbiter_core::state`].
 
-mod compat;
 pub mod drill;
 pub mod policy_trial;
 pub mod readiness;

@@ -6,7 +6,6 @@ mod bgp;
 mod probes;
 mod strays;
 
-use crate::compat;
 use crate::replacement::with_successors;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, NewPolicy, Operation, PolicyRollback, Refusal};
@@ -55,7 +54,7 @@ pub struct Terms {
 /// The policy has no probe at all through a path that works, a probe has got the target of another gateway or site, or BGP would break.
 pub fn begin(snapshot: &Snapshot, operation: Operation, terms: Terms) -> Result<Operation, Refusal> {
     match operation {
-        Operation::ApplyPolicy { version, policy } if compat::has_policy_trials(&snapshot.state) => {
+        Operation::ApplyPolicy { version, policy } => {
             let on_trial = if terms.force { BTreeSet::new() } else { at_risk(snapshot, &policy)? };
             let new = NewPolicy { version, policy: *policy, origin: terms.origin, on_trial };
             Ok(Operation::EditPolicy(Box::new(new)))

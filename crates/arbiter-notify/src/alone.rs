@@ -1,7 +1,6 @@
 //! What a node does while nothing can be recorded: it tells the receivers itself. Later it hands these episodes to a leader, for the
 //! history and for the all-clear.
 
-use crate::compat;
 use crate::host::Host;
 use crate::incidents::{self, NO_LEADER};
 use crate::lost_majority;
@@ -301,5 +300,5 @@ fn is_led_by_another(snapshot: &Snapshot) -> bool {
 fn may_tell(snapshot: &Snapshot) -> bool {
     let view = &snapshot.view;
     let is_member = view.voters.contains(&snapshot.me) && !view.not_admitted;
-    is_member && compat::records_episodes(&snapshot.state) && !planted(Bug::SilentWithoutLeader)
+    is_member && !planted(Bug::SilentWithoutLeader)
 }

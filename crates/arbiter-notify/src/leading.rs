@@ -3,7 +3,6 @@
 //! How far each receiver was told is in the log, too. So a new leader goes on there, and what it repeats has the same id.
 
 use crate::channel::ATTEMPT_TIMEOUT;
-use crate::compat;
 use crate::host::Host;
 use crate::incidents;
 use crate::message::Message;
@@ -81,7 +80,6 @@ impl Leading {
         }
         self.record_problems(snapshot, now, &mut record);
         self.record_outage(snapshot, outages, now, &mut record);
-        compat::fit(&mut record, &snapshot.state);
         if record == IncidentRecord::default() {
             self.write_failed = false;
             return;
@@ -159,15 +157,14 @@ impl Leading {
         };
         let news_after_ms = |problem: &Problem, known: &Incident| {
             let affected = incidents::affected(&state.policy, problem);
-            let after_ms = if affected.iter().any(|name| !known.affects.contains(name)) {
+            if affected.iter().any(|name| !known.affects.contains(name)) {
                 Some(recorder::LASTS_MS)
             } else if known.code == problem.cause.code.name() {
                 let what = incidents::what(problem, incidents::open_ms(snapshot, problem));
                 (known.what != what).then_some(recorder::LASTS_MS)
             } else {
                 would_be_seen(known).then_some(recorder::OTHER_CAUSE_LASTS_MS)
-            };
-            after_ms.filter(|_| compat::records_changes(state))
+            }
         };
         for problem in &problems {
             if let Some(age_ms) = incidents::fault_ms(snapshot, problem) {
@@ -248,7 +245,7 @@ fn proposal(snapshot: &Snapshot, record: IncidentRecord) -> Proposal {
 /// This node does not lead, or the entry was not committed in time.
 pub async fn record_episodes(host: &dyn Host, past: Vec<Episode>) -> Result<(), String> {
     let snapshot = host.snapshot().await?;
-    if !snapshot.leads() || !compat::records_episodes(&snapshot.state) {
+    if !snapshot.leads() {
         return Err("this node does not lead".to_owned());
     }
     host.propose(proposal(&snapshot, IncidentRecord { past, ..IncidentRecord::default() })).await

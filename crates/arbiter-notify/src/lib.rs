@@ -10,7 +10,6 @@
 
 mod alone;
 pub mod channel;
-mod compat;
 mod host;
 mod incidents;
 mod leading;

@@ -1,7 +1,6 @@
 //! The task on each node.
 
 use crate::alone::Alone;
-use crate::compat;
 use crate::host::Host;
 use crate::leading::Leading;
 use crate::outages::Outages;
@@ -59,8 +58,7 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
         shown(&snapshot);
         let (state, now) = (&snapshot.state, host.now());
         outages.look(&snapshot.flows, &state.incidents, now, snapshot.wall_ms);
-        let epoch =
-            snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && compat::records_problems(state));
+        let epoch = snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch);
         if leading.as_ref().map(Leading::epoch) != epoch {
             // This also ends everything that is being sent. The next leader repeats it.
             leading = epoch.map(|epoch| Leading::new(epoch, results.clone(), waits.clone()));

@@ -3,7 +3,6 @@
 //! All nodes tell of it under one key, so one node's all-clear ends what any other has told. Therefore only a node that sees all routes
 //! gives it. The others say what they see.
 
-use crate::compat;
 use crate::incidents;
 use crate::outages::Outages;
 use arbiter_control::Snapshot;
@@ -50,5 +49,5 @@ pub(crate) fn since(
         now.since_wall_ms = known.since_wall_ms.or(now.since_wall_ms);
     }
     let is_due = (spreads || now.routes != known.routes) && said_ms >= wait_ms;
-    (is_due && compat::records_changes(&snapshot.state)).then(|| OutageNews::Lasts(Box::new(now)))
+    is_due.then(|| OutageNews::Lasts(Box::new(now)))
 }

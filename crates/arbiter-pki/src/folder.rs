@@ -230,12 +230,16 @@ mod tests {
         std::fs::write(&key, pem.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY")).unwrap();
         let refused = pki.open().err().unwrap().to_string();
         assert!(
-            refused.contains("ca.key: the key in it has a password") && refused.contains("openssl"),
+            refused.contains("ca.key: there is no key in PEM without a password")
+                && refused.contains("openssl"),
             "{refused}"
         );
         std::fs::write(&certificate, pem).unwrap();
         let refused = pki.open().err().unwrap().to_string();
-        assert!(refused.contains("ca.crt: there is no certificate in it, but a private key"), "{refused}");
+        assert!(
+            refused.contains("ca.crt: there is no certificate in PEM in it, but `PRIVATE KEY`"),
+            "{refused}"
+        );
     }
 
     #[test]

@@ -2,11 +2,12 @@
 
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::Probe;
-use arbiter_linux::{Arrival, Net, Way, has_peers, own_way};
+use arbiter_linux::{Arrival, Way, has_peers, own_way};
+use ipnet::Ipv4Net;
 use std::io;
 use std::net::Ipv4Addr;
 
-pub(crate) const EVERYTHING: Net = (Ipv4Addr::UNSPECIFIED, 0);
+pub(crate) const EVERYTHING: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::UNSPECIFIED, 0);
 
 /// This host's network interfaces, as far as tunnels are concerned. Each question costs some system calls.
 pub struct Interfaces {

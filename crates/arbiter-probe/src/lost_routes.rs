@@ -11,7 +11,8 @@ use arbiter_core::destination::Destination;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole};
 use arbiter_core::state::ClusterState;
-use arbiter_linux::{Arrival, Net, Way, WayChanges, own_way};
+use arbiter_linux::{Arrival, Way, WayChanges, own_way};
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
@@ -97,7 +98,7 @@ async fn look(me: NodeId, policy: &Arc<Policy>, memory: &mut Memory) -> io::Resu
 
 /// The networks whose packets this process has seen enter the tunnel of each path.
 #[derive(Debug, Clone, Default)]
-struct Memory(BTreeMap<PathId, BTreeSet<Net>>);
+struct Memory(BTreeMap<PathId, BTreeSet<Ipv4Net>>);
 
 impl Memory {
     fn judge(&mut self, me: NodeId, policy: &Policy) -> io::Result<Reasons> {
@@ -148,7 +149,7 @@ fn answered_by_this_host(probes: &[&Probe]) -> io::Result<Reasons> {
 }
 
 /// The IPv4 destinations of the routes that can take a path.
-fn networks_of(policy: &Policy, path: &PathId) -> BTreeSet<Net> {
+fn networks_of(policy: &Policy, path: &PathId) -> BTreeSet<Ipv4Net> {
     let routes = policy.routes.iter().filter(|route| route.paths.contains(path));
     let destinations = routes.filter_map(|route| route.network());
     destinations
@@ -189,7 +190,11 @@ impl<'a> Tunnel<'a> {
     ///
     /// A network that has never entered may take another way on purpose, and then it does so on all gateways. It must not end the failover
     /// of the others. So it counts only if the gateway has a tunnel for none of them.
-    fn lost_among(&self, networks: &BTreeSet<Net>, entered: &mut BTreeSet<Net>) -> io::Result<Option<Net>> {
+    fn lost_among(
+        &self,
+        networks: &BTreeSet<Ipv4Net>,
+        entered: &mut BTreeSet<Ipv4Net>,
+    ) -> io::Result<Option<Ipv4Net>> {
         entered.retain(|network| networks.contains(network));
 
         let mut has_tunnel = false;
@@ -208,7 +213,7 @@ impl<'a> Tunnel<'a> {
     }
 
     /// Whether something but a lost route explains that the packets for this network don't enter the tunnel.
-    fn is_served_otherwise(&self, network: Net) -> io::Result<bool> {
+    fn is_served_otherwise(&self, network: Ipv4Net) -> io::Result<bool> {
         // The tunnel is only for the probed hosts.
         if self.from_vpc.forwards(network, &self.interfaces, &[])? {
             return Ok(true);
@@ -223,16 +228,15 @@ impl<'a> Tunnel<'a> {
         }
     }
 
-    fn explain(&self, network: Net) -> io::Result<String> {
-        let (address, length) = network;
+    fn explain(&self, network: Ipv4Net) -> io::Result<String> {
         let tunnel = &self.interfaces[0];
         Ok(match self.from_vpc.way_into(network)? {
             Way::Leaves { interface, .. } => format!(
-                "this gateway has no route to {address}/{length} through {tunnel}, so forwarded packets would leave through {interface}. \
+                "this gateway has no route to {network} through {tunnel}, so forwarded packets would leave through {interface}. \
                  Restore the route"
             ),
             Way::Stays | Way::Refused => format!(
-                "this gateway's kernel refuses to forward packets for {address}/{length}. Check its route through {tunnel}, and \
+                "this gateway's kernel refuses to forward packets for {network}. Check its route through {tunnel}, and \
                  net.ipv4.ip_forward"
             ),
         })

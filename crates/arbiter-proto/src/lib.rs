@@ -1,7 +1,6 @@
 //! The gRPC messages, generated from `proto/`, their conversion to the types of `arbiter-core`, and their words for people.
 
 pub mod availability;
-mod compat;
 pub mod delta;
 pub mod json;
 pub mod lists;

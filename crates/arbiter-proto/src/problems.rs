@@ -45,17 +45,8 @@ fn each_once(mut names: Vec<&str>) -> String {
     name_list(names.into_iter(), NAMED)
 }
 
-/// The problems in a reply. A node of an older version sends none: then each alarm is one.
+/// The problems in a reply.
 pub fn explained<'a>(problems: &'a [Problem], alarms: &'a [Alarm]) -> Vec<Explained<'a>> {
-    let alone = |cause: &'a Alarm| Explained {
-        urgency: &cause.urgency,
-        remedy: &cause.remedy,
-        cause,
-        follows: Vec::new(),
-    };
-    if problems.is_empty() {
-        return alarms.iter().map(alone).collect();
-    }
     let one = |problem: &'a Problem| {
         let at = |place: &u32| usize::try_from(*place).ok().and_then(|place| alarms.get(place));
         let mut alarms = problem.alarms.iter().filter_map(at);
@@ -86,7 +77,6 @@ mod tests {
         let both = [Problem { alarms: vec![0, 1, 6], ..Problem::default() }];
         let both = &explained(&both, &alarms)[0];
         assert_eq!((both.subjects(), both.effects().len()), ("private-1, private-2".to_owned(), 1));
-        assert_eq!(explained(&[], &alarms).len(), 7, "an older node");
         let gone = Problem { alarms: vec![7], ..Problem::default() };
         assert!(explained(&[gone], &alarms).is_empty());
     }

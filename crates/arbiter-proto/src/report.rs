@@ -9,7 +9,6 @@ pub use codec::BatchCodec;
 
 use crate::v1;
 use arbiter_core::command::Notice;
-use arbiter_core::compat;
 use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
@@ -106,7 +105,6 @@ fn write_report(report: &Report) -> v1::Report {
         }),
         heard: report.heard.as_ref().map(write_heard),
         not_admitted: report.not_admitted,
-        detour: compat::detours::write(&report.detour),
         detours: write_detours(&report.detour),
         detour_problem: report.detour.problem.clone(),
         takes_no_detours: report.detour.takes_none,
@@ -180,27 +178,22 @@ fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
     (PathId(path), Carries { received, sent, is_used, ..Carries::default() })
 }
 
-/// Only a complete list is written.
 fn write_detours(detour: &Detour) -> Vec<v1::DetourRoute> {
-    let routes = detour.through.iter().filter(|_| detour.unnamed == 0);
-    routes
+    detour
+        .through
+        .iter()
         .map(|(to, gateway)| v1::DetourRoute { destination: to.to_string(), through: gateway.0.clone() })
         .collect()
 }
 
-/// The detours, and how many more there are.
-fn read_detours(report: &v1::Report) -> Result<(Detours, usize), BadBatch> {
-    if report.detours.is_empty() {
-        return Ok(report.detour.as_deref().map(compat::detours::read).unwrap_or_default());
-    }
-
+fn read_detours(report: &v1::Report) -> Result<Detours, BadBatch> {
     let mut detours = Detours::new();
     for route in &report.detours {
         let destination = Destination::parse(&route.destination)
             .map_err(|_| BadBatch::Malformed("a detour has no destination"))?;
         detours.insert(destination, route.through.as_str().into());
     }
-    Ok((detours, 0))
+    Ok(detours)
 }
 
 fn write_heard(heard: &Heard) -> v1::Heard {
@@ -249,7 +242,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
         v1::Denied::Restarts => Denied::Restarts,
         v1::Denied::Routes => Denied::Routes,
     };
-    let (through, unnamed) = read_detours(&report)?;
+    let through = read_detours(&report)?;
     let echo = |echo: v1::Echo| (NodeId(echo.node), Echo { boot: echo.boot, stamp: MonoMs(echo.stamp_ms) });
     let probe = |probe: v1::ReportedProbe| {
         let read = ReportedProbe {
@@ -294,7 +287,6 @@ fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
         heard: report.heard.map(read_heard).transpose()?,
         detour: Detour {
             through,
-            unnamed,
             problem: report.detour_problem,
             takes_none: report.takes_no_detours,
             forwarded: report.forwarded.into_iter().map(|it| (PathId(it.path), it.answered)).collect(),
@@ -442,7 +434,6 @@ mod tests {
                 through: (0..10)
                     .map(|n| (Destination::parse(&format!("10.{n}.0.0/16")).unwrap(), "g".into()))
                     .collect(),
-                unnamed: 0,
                 problem: Some("no link".to_owned()),
                 takes_none: true,
                 forwarded: BTreeMap::from([("tunnel-2".into(), true)]),

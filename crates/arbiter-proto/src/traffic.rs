@@ -42,24 +42,6 @@ impl v1::RouteFlow {
             FlowState::Flows => Flow::Flows,
         }
     }
-
-    /// Nodes of older versions don't say what the traffic does. They only have the verdict on the path at which the route points.
-    fn of_older_node(route: &v1::RouteStatus) -> Self {
-        let Some(path) = route.paths.iter().find(|path| path.id == route.observed) else {
-            let is_missing = route.observed_target.is_empty() && route.observed_age_ms.is_some();
-            let state = if is_missing { FlowState::Stopped } else { FlowState::Unknown };
-            let evidence = "EC2 shows it on none of its paths".to_owned();
-            return Self { state: state.into(), evidence, for_ms: RESTART_TAKES_MS, ..Self::default() };
-        };
-        let (state, verdict) = match path.verdict() {
-            _ if path.standby => (FlowState::Stopped, "without its address"),
-            v1::Verdict::Up => (FlowState::Flows, "Up"),
-            v1::Verdict::Unknown => (FlowState::Unknown, "Unknown"),
-            v1::Verdict::Down => (FlowState::Stopped, "Down"),
-        };
-        let evidence = format!("{} is {verdict}", path.id);
-        Self { state: state.into(), for_ms: path.for_ms, evidence, path: path.id.clone(), ..Self::default() }
-    }
 }
 
 impl TrafficState {
@@ -157,7 +139,7 @@ impl v1::RouteStatus {
 
     /// What happens to its packets.
     pub fn packets(&self) -> Cow<'_, v1::RouteFlow> {
-        self.flow.as_ref().map_or_else(|| Cow::Owned(v1::RouteFlow::of_older_node(self)), Cow::Borrowed)
+        self.flow.as_ref().map_or_else(Cow::default, Cow::Borrowed)
     }
 
     /// Whether a planned move has taken it off its first path, and nothing has shown that the site replies.
@@ -185,7 +167,6 @@ impl v1::RouteStatus {
     /// Adds the fields that no node sends.
     #[must_use]
     pub fn completed(mut self) -> Self {
-        self.flow = Some(self.packets().into_owned());
         self.traffic = TrafficState::of(&self).into();
         self.at_home = self.committed == self.home;
         self
@@ -196,7 +177,6 @@ impl v1::StatusReply {
     /// Adds the fields that no node sends.
     #[must_use]
     pub fn completed(mut self) -> Self {
-        self.add_missing_facts();
         self.traffic = Some(v1::Traffic::of(&self.routes));
         self.voting = Some(v1::Quorum::of(&self));
         self.routes = self.routes.into_iter().map(v1::RouteStatus::completed).collect();
@@ -212,7 +192,13 @@ mod tests {
         let path =
             v1::PathStatus { id: "tunnel-2".into(), verdict: verdict.into(), for_ms, ..Default::default() };
         let (committed, observed) = ("tunnel-1".to_owned(), observed.to_owned());
-        v1::RouteStatus { committed, observed, paths: vec![path], ..Default::default() }
+        let state = match verdict {
+            v1::Verdict::Up => FlowState::Flows,
+            v1::Verdict::Unknown => FlowState::Unknown,
+            v1::Verdict::Down => FlowState::Stopped,
+        };
+        let flow = Some(v1::RouteFlow { state: state.into(), for_ms, ..Default::default() });
+        v1::RouteStatus { committed, observed, flow, paths: vec![path], ..Default::default() }
     }
 
     #[test]
@@ -227,7 +213,6 @@ mod tests {
             ("tunnel-2", Unknown, 59_999, TrafficState::Unseen),
             ("tunnel-2", Unknown, 60_000, TrafficState::Wrong),
             ("tunnel-2", Down, 0, TrafficState::Wrong),
-            ("", Up, 0, TrafficState::Wrong),
         ] {
             assert_eq!(
                 TrafficState::of(&route(observed, verdict, for_ms)),

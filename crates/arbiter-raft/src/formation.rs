@@ -25,8 +25,9 @@ use crate::leaderless::start_election_if_no_leader;
 use crate::members::follow_records;
 use crate::network::{Answer, Call};
 use crate::node::Inner;
+use crate::older_peers;
 use crate::settings::QUESTION_TIMEOUT;
-use crate::superseded::{find_successor, leave_superseded_cluster, wait_to_be_replaced};
+use crate::superseded::{ask_known_nodes, find_successor, leave_superseded_cluster, wait_to_be_replaced};
 use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::state::ClusterState;
@@ -102,11 +103,18 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         return exclude(node, &why);
     }
     if node.admission.must_ask_peers() {
-        if let Some(successor) = find_successor(node).await {
+        let replies = ask_known_nodes(node).await;
+        if let Some(successor) = find_successor(&replies) {
             return leave_superseded_cluster(node, successor).await;
         }
         if let Some(why) = node.admission.exclusion() {
             return exclude(node, &why);
+        }
+        if let Some(refusal) = older_peers::refusal(node, replies.iter().map(|(peer, reply)| (*peer, reply)))
+        {
+            node.admission.ask_first();
+            node.set_standing(refusal);
+            return ASK_EVERY;
         }
         node.admission.peers_asked();
     }
@@ -218,6 +226,11 @@ async fn discover_cluster(node: &Inner) -> Duration {
     let settings = &node.settings;
     let disks = NewDisks::among(settings, node.admission.identity().incarnation, &answers);
     let replies = || answers.iter().filter_map(|(peer, answer)| Some((*peer, answer.as_ref().ok()?)));
+    if let Some(refusal) = older_peers::refusal(node, replies()) {
+        node.set_standing(refusal);
+        return REFUSED_EVERY;
+    }
+
     let mut formed: BTreeMap<NodeId, &FormationReply> =
         replies().filter(|(_, reply)| reply.state() == FormationState::Formed).collect();
     // Another one may only have been attempted.

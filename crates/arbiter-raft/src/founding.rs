@@ -15,7 +15,6 @@ use obstacles::Progress;
 pub(crate) use obstacles::{has_been_led, several_clusters, wait_for, wait_for_leader};
 
 use crate::access::first_list;
-use crate::compat;
 use crate::disk_query::{query_disk, query_peers};
 use crate::identity::Identity;
 use crate::intervals::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY};
@@ -25,8 +24,8 @@ use crate::propose::propose_on;
 use crate::settings::{MemberSettings, QUESTION_TIMEOUT};
 use crate::view::Standing;
 use arbiter_core::command::{Command, Proposal};
-use arbiter_core::compat::feature::RULES_VERSION;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
+use arbiter_core::state::{LAST_RELEASED_RULES, RULES_VERSION};
 use arbiter_proto::v1::{FoundRequest, Founder};
 use futures::future::join_all;
 use openraft::{BasicNode, ServerState};
@@ -143,8 +142,7 @@ async fn commit_record(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) {
     let members = founders.iter().map(|(id, disk)| (*id, *disk)).collect();
     let rules_version = common_rules(node, founders).await;
     let access = first_list(node).await;
-    let command =
-        compat::for_rules(Command::FormByRules { rules_version, cluster_id, policy, members, mode, access });
+    let command = Command::FormByRules { rules_version, cluster_id, policy, members, mode, access };
     let proposal = Proposal { wall_ms: (node.wall_ms)(), command };
     match propose_on(&node.raft, &node.proposals, proposal, FORM_TIMEOUT).await {
         Ok((at, _)) => tracing::info!(index = at.index.0, "the cluster is formed"),
@@ -152,10 +150,10 @@ async fn commit_record(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) {
     }
 }
 
-/// The newest rules that all founding nodes know. 0 if one of them does not say so now: then a leader raises the rules later.
+/// The newest rules that all founding nodes know. One that does not answer now may run the last release.
 async fn common_rules(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) -> u32 {
     let others = founders.keys().filter(|id| **id != node.settings.node);
     let answers = join_all(others.map(|id| query_disk(node, *id))).await;
     let known = answers.into_iter().map(|answer| answer.ok().flatten().map_or(0, |it| it.rules_supported));
-    known.fold(RULES_VERSION, u32::min)
+    known.fold(RULES_VERSION, u32::min).max(LAST_RELEASED_RULES)
 }

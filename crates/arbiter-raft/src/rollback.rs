@@ -25,13 +25,11 @@
 //! * If no such peer answers at the start, the node takes part until it hears from the first of them. Elections and
 //!   commits until then remain. A node that has committed other entries rejects them (see `divergence`). Of three nodes
 //!   only one is left then, and the cluster makes no decisions until an operator chooses a log.
-//! * Peers with a version before this check remember nothing, so their answers prove nothing.
 //! * A leader counts its own disk for the majority. Its last write may be committed before a peer learns of it; the
 //!   next message tells them, at the latest after one heartbeat interval. If the leader stopped within that time, a
 //!   copy from just before this write is not detected.
 //! * What a node remembers about a peer's *run* is durable within a second. The newest number becomes durable with the
 //!   node's next write. A power cut can lose what is not durable yet.
-//! * Versions before this check ignore the record of a rollback: with one of them the node votes.
 //!
 //! **Never refused**, as long as the disks keep their durable data: a disk that was down while the others continued,
 //! because it has acknowledged nothing that it lacks; and any number of restarts and power cuts, of one node or of all

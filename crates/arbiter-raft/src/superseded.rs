@@ -18,7 +18,7 @@ use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_proto::v1::FormationReply;
 use futures::future::join_all;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -35,26 +35,26 @@ impl RaftNode {
     }
 }
 
-/// The answers of all known nodes that belong to a cluster that was recovered from this one. A removed node can't end a cluster.
-async fn ask_successors(node: &Inner) -> impl Iterator<Item = FormationReply> {
+/// The replies of all known nodes. A removed node can't end a cluster.
+pub(crate) async fn ask_known_nodes(node: &Inner) -> BTreeMap<NodeId, FormationReply> {
     let mut peers: BTreeSet<NodeId> = node.settings.members.iter().map(|member| member.id).collect();
     peers.extend(node.view().borrow().addresses.keys());
     peers.retain(|peer| *peer != node.settings.node && !node.state.borrow().was_removed(*peer));
 
-    let answers = join_all(peers.into_iter().map(|peer| query_disk(node, peer))).await;
-    answers.into_iter().filter_map(|answer| answer.ok()?).filter(|reply| reply.succeeds)
+    let answers = join_all(peers.iter().map(|peer| query_disk(node, *peer))).await;
+    peers.into_iter().zip(answers).filter_map(|(peer, answer)| Some((peer, answer.ok()??))).collect()
 }
 
-/// The cluster that was recovered from this one, if a node of it answers.
-pub(crate) async fn find_successor(node: &Inner) -> Option<ClusterId> {
-    let mut clusters = ask_successors(node).await.filter_map(|reply| Some(reply.header?.cluster_id));
-    clusters.find(|cluster| !cluster.is_empty()).map(ClusterId)
+/// The cluster that was recovered from this one, if a node of it has replied.
+pub(crate) fn find_successor(replies: &BTreeMap<NodeId, FormationReply>) -> Option<ClusterId> {
+    let headers = replies.values().filter(|reply| reply.succeeds).filter_map(|reply| reply.header.as_ref());
+    headers.map(|header| header.cluster_id.clone()).find(|cluster| !cluster.is_empty()).map(ClusterId)
 }
 
 /// One step of a node that was left behind.
 pub(crate) async fn wait_to_be_replaced(node: &Inner, successor: &ClusterId) -> Duration {
     refuse_superseded(node, successor);
-    if ask_successors(node).await.any(|reply| reply.awaits_disk) {
+    if ask_known_nodes(node).await.values().any(|reply| reply.succeeds && reply.awaits_disk) {
         node.is_called_back.send_replace(true);
     }
     MEMBER_CHECK_EVERY

@@ -1,9 +1,8 @@
 //! The files of a node or person: the CAs, the certificate and its key.
 
-mod der;
 mod pem;
-mod wanted;
 
+use self::pem::{Wanted, Wrong};
 use crate::identity::{Identity, Who, authority_uri};
 use crate::refusal::RefusalReason;
 use crate::verify::{self, TlsSide};
@@ -16,7 +15,6 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use wanted::Wanted;
 
 /// The longest accepted file: a bundle of about a hundred authorities.
 const FILE_BYTES_MAX: u64 = 256 * 1024;
@@ -39,7 +37,7 @@ pub struct Files {
 }
 
 impl Files {
-    /// The certificates of a file in plain PEM, however it was saved or copied.
+    /// The certificates of a file in plain PEM.
     ///
     /// # Errors
     /// What the file has instead, and how to get certificates from it.
@@ -57,10 +55,10 @@ impl Files {
 }
 
 fn plain_pem(file: &Path, bytes: &[u8], wanted: Wanted) -> Result<String, Problem> {
-    pem::read(&file.display().to_string(), bytes, wanted).map_err(|(what, help)| Problem {
+    pem::read(bytes, wanted).map_err(|Wrong { what, help }| Problem {
         file: file.to_owned(),
         what,
-        help,
+        help: help.to_owned(),
     })
 }
 

@@ -12,7 +12,6 @@
 pub mod cli;
 pub mod client;
 mod command;
-mod compat;
 mod contexts;
 pub mod difference;
 mod environment;

@@ -70,10 +70,6 @@ fn show_usage(mut error: clap::Error) -> ExitCode {
     {
         hints.insert(0, format!("`arbiterd {name}` for a new cluster"));
     }
-    let arguments = std::env::args_os().skip(1);
-    for flag in arguments.filter_map(|argument| arbiter_config::meant_flag(argument.to_str()?)) {
-        hints.push(format!("`{flag}`: its hyphens became a dash in a web page or a word processor"));
-    }
     // A closed pipe is not an error: `arbiterctl --help | head`.
     drop(error.print());
     for hint in hints {

@@ -1,5 +1,7 @@
 //! systemd's journal: the priority of each line, and entries with fields of their own. A line without a priority counts as information:
 //! `journalctl -p err` would show no error.
+//!
+//! tracing-journald writes on the thread that logs, so a journal that stalls would stall a failover. Here each entry passes a bounded queue.
 
 use crate::log_queue::{LogQueue, Output};
 use std::backtrace::{Backtrace, BacktraceStatus};

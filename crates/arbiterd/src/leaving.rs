@@ -222,7 +222,7 @@ impl Moves {
         let mut moves = Self::default();
         for route in &state.policy.routes {
             let Some(assigned) = state.assignments.get(&route.id) else { continue };
-            let resource = state.resource_of(route);
+            let resource = route.resource();
             let under_way =
                 inputs.in_flight.contains(&resource) || state.unsettled_on(&resource).next().is_some();
             let group = if under_way || acts && leaves(&route.id) {

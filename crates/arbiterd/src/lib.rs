@@ -10,7 +10,6 @@ pub mod bfd;
 mod build;
 mod causes;
 mod check;
-mod compat;
 mod discover;
 mod disk_space;
 mod event_log;

@@ -229,7 +229,6 @@ fn from_wire(wire: v1::Alarm) -> Alarm {
         return Alarm::new(Code::NotExamined, wire.subject, detail).with_remedy(wire.remedy);
     };
     let alarm = Alarm { denied_on: wire.denied_on, ..Alarm::new(code, wire.subject, wire.detail) };
-    let alarm = arbiter_core::compat::denials::completed(alarm);
     if wire.remedy == alarm.remedy() { alarm } else { alarm.with_remedy(wire.remedy) }
 }
 

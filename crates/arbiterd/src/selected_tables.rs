@@ -1,6 +1,5 @@
 //! Lists the route tables that the policy selects by their tags, and applies what [`arbiter_core::selection`] makes of the lists.
 
-use crate::compat;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::health::{self, Alarm, Code};
@@ -44,10 +43,7 @@ impl SelectedTables {
         let (mut states, mut follower, mut logged) = (raft.state(), Follower::default(), None);
         loop {
             let state = Arc::clone(&states.borrow());
-            if compat::has_selected_tables(&state)
-                && !state.policy.selections.is_empty()
-                && raft.view().borrow().leads()
-            {
+            if !state.policy.selections.is_empty() && raft.view().borrow().leads() {
                 let next = follower.next(&state, list(ec2, &state.policy).await.0);
                 self.publish(follower.alarms());
                 let error = match next {

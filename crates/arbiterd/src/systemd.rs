@@ -1,10 +1,9 @@
 //! Notifies systemd that the node has started and that its control loop responds. Also says what the node's unit prevents.
 
 use arbiter_control::Control;
+use sd_notify::{NotifyState, watchdog_enabled};
 use std::io::ErrorKind;
-use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::time::Duration;
 
 /// The directory that the unit of the package makes writable. Everything else is read-only there.
 pub(crate) const STATE_DIRECTORY: &str = "/var/lib/route-arbiter";
@@ -19,8 +18,8 @@ pub(crate) fn is_a_unit() -> bool {
 /// Started does not mean ready: a node that starts alone has no majority and waits for the others, and systemd must not
 /// stop it for that. The log says `ready` when the node has joined the others.
 pub(crate) fn notify_started() {
-    notify("READY=1");
-    if is_a_unit() && (std::env::var_os("NOTIFY_SOCKET").is_none() || watchdog_limit().is_none()) {
+    notify(NotifyState::Ready);
+    if is_a_unit() && (std::env::var_os("NOTIFY_SOCKET").is_none() || watchdog_enabled().is_none()) {
         tracing::warn!(
             "systemd does not restart this node if it hangs: set `Type=notify` and `WatchdogSec=30s` in its unit, or install the unit of \
              the package"
@@ -31,12 +30,12 @@ pub(crate) fn notify_started() {
 /// Resets the watchdog of systemd (`WatchdogSec=`) while the control loop responds. systemd restarts a node whose loop
 /// hangs: such a node neither decides nor reports.
 pub(crate) async fn feed_watchdog(control: Control) {
-    let Some(limit) = watchdog_limit() else { return };
+    let Some(limit) = watchdog_enabled() else { return };
     loop {
         // Three times per limit, so that one slow answer does not trigger the watchdog.
         tokio::time::sleep(limit / 3).await;
         match tokio::time::timeout(limit, control.snapshot_in_turn()).await {
-            Ok(Some(_)) => notify("WATCHDOG=1"),
+            Ok(Some(_)) => notify(NotifyState::Watchdog),
             Ok(None) => return,
             Err(_) => tracing::error!(?limit, "the control loop hangs: systemd will restart this node"),
         }
@@ -45,23 +44,16 @@ pub(crate) async fn feed_watchdog(control: Control) {
 
 /// Resets the watchdog as long as this task gets its turn.
 pub(crate) async fn feed_watchdog_while_running() {
-    let Some(limit) = watchdog_limit() else { return };
+    let Some(limit) = watchdog_enabled() else { return };
     loop {
-        notify("WATCHDOG=1");
+        notify(NotifyState::Watchdog);
         tokio::time::sleep(limit / 3).await;
     }
 }
 
-fn watchdog_limit() -> Option<Duration> {
-    let limit = std::env::var("WATCHDOG_USEC").ok().and_then(|text| text.parse().ok());
-    limit.map(Duration::from_micros).filter(|limit| !limit.is_zero())
-}
-
-fn notify(message: &str) {
-    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
-    let sent = UnixDatagram::unbound().and_then(|datagram| datagram.send_to(message.as_bytes(), &socket));
-    if let Err(error) = sent {
-        tracing::warn!(%error, message, "can't notify systemd");
+fn notify(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(std::slice::from_ref(&state)) {
+        tracing::warn!(%error, %state, "can't notify systemd");
     }
 }
 

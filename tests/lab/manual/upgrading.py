@@ -41,3 +41,22 @@ def upgrade_and_downgrade(site: Installation, upgrading: Section, downgrading: S
     versions = [site.run(node, "dpkg-query --show --showformat '${Version}' route-arbiter") for node in NODES]
     expect("the packages", versions, ["99.0.0"] * len(NODES))
     expect("the alarm policy-differs shows", "policy-differs" in site.alarms(), False)
+
+
+@procedure(Group.DAILY, "upgrading#From a build before 0.3.0")
+def upgrade_all_at_once(site: Installation, steps: Section):
+    package = "route-arbiter_100.0.0_amd64.deb"
+    site.make_package(package, "--version", "100.0.0")
+    for node in NODES:
+        site.run("laptop", f"scp {package} {node}:")
+
+    with site.lab.no_loss(), site.lab.no_change():
+        site.type(steps.command("arbiterctl backup"))
+        for node in NODES:
+            site.type(steps.command("systemctl stop"), node)
+        for node in NODES:
+            site.run(node, f"sudo apt install --yes ./{package}")
+            expect(f"the process on {node} after the installation", process_of_node(site, node), "0\n")
+        for node in NODES:
+            site.type(steps.command("systemctl start"), node)
+        site.until_whole()

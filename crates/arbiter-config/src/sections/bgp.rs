@@ -1,12 +1,13 @@
 //! `[bgp]`. Two AS numbers are enough, because the other sections have the addresses and the networks.
 
 use super::{networks, probes};
-use crate::config::{Ipv4Net, TunnelBgp, TunnelConfig};
+use crate::config::{TunnelBgp, TunnelConfig};
 use crate::keys::{Holds::*, Key, keys};
 use crate::profile::Profile;
 use crate::reader::Table;
 use crate::writer::Page;
 use arbiter_core::policy::{Bgp, Path, Policy, Probe, ProbeKind, Subject};
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 
 keys! {
@@ -54,7 +55,7 @@ fn usual_session(path: &Path, policy: &Policy, tunnels: &[TunnelConfig]) -> Opti
     let gateway = policy.gateway(path.gateway.as_ref()?).filter(|_| policy.address_of(&path.id).is_none())?;
     let subject = Subject::Path(path.id.clone());
     let (router, source) = match tunnels.iter().find(|tunnel| tunnel.path == path.id) {
-        Some(tunnel) => (tunnel.peer_inside.into(), Some(tunnel.inside.address.into())),
+        Some(tunnel) => (tunnel.peer_inside.into(), Some(tunnel.inside.addr().into())),
         None => bfd_session(policy, &subject).map(|bfd| (bfd.target, bfd.source))?,
     };
 

@@ -1,10 +1,11 @@
 //! `[detour]`.
 
-use crate::config::{DetourConfig, Ipv4Net, LinkConfig, TunnelConfig};
+use crate::config::{DetourConfig, LinkConfig, TunnelConfig};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::Table;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::Policy;
+use ipnet::Ipv4Net;
 use std::net::{IpAddr, Ipv4Addr};
 
 keys! {
@@ -20,7 +21,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, policy: &Policy) -> Option<DetourCo
     raw.table?;
     let mut table = Table::open(root.context, raw, &section(), "detour");
     let network: Ipv4Net = table.parsed(NETWORK)?;
-    let detour = DetourConfig { network: network.network() };
+    let detour = DetourConfig { network: network.trunc() };
     if let Some(gateway) = policy.gateways.iter().find(|gateway| detour.address(gateway.node).is_none()) {
         let message =
             format!("`{network}` has no address for node {}, which runs on `{}`", gateway.node, gateway.id);
@@ -43,7 +44,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, policy: &Policy) -> Option<DetourCo
 
 /// The targets of probes are the gateways themselves, and the far ends of their tunnels.
 fn used_by_another(network: Ipv4Net, policy: &Policy) -> Option<String> {
-    let link = Destination::of_ipv4((network.address, network.prefix_len()))?;
+    let link = Destination::from(network);
     let overlaps = |it: Destination| !it.is_everything() && it.overlaps(&link);
     let route = policy.routes.iter().find(|route| route.network().is_some_and(overlaps));
     let probe = policy.probes.iter().find(|probe| probe.targets().any(|target| link.contains(target)));
@@ -65,7 +66,7 @@ pub(super) fn links(detour: &DetourConfig, policy: &Policy, tunnels: Vec<TunnelC
             continue;
         }
         let inside = detour.address(gateway.node);
-        let inside = inside.and_then(|inside| Ipv4Net::new(inside, detour.network.prefix_len()));
+        let inside = inside.and_then(|inside| Ipv4Net::new(inside, detour.network.prefix_len()).ok());
         links.extend(inside.map(|inside| LinkConfig {
             gateway: gateway.id.clone(),
             address,

@@ -81,7 +81,7 @@ fn shifted(number: &str, places: usize) -> Option<u32> {
         .filter(|_| !whole.is_empty() && fraction.len() <= places)
 }
 
-/// Defaults are left out, because older clients read this text and don't know the keys.
+/// Defaults are left out.
 pub(super) fn write(limits: LineLimits, page: &mut Page) {
     let usual = LineLimits::default();
     if limits.max_loss_permille != usual.max_loss_permille {

@@ -2,10 +2,10 @@
 
 use super::Document;
 use super::nodes::NodeEntry;
+use crate::characters::trimmed;
 use crate::config::{LocalConfig, is_loopback};
 use crate::context::Context;
 use crate::folder;
-use crate::lookalike::trimmed;
 use arbiter_core::policy::suggestion;
 use std::path::Path;
 

@@ -37,6 +37,7 @@ use crate::context::Context;
 use crate::keys::{Holds::*, Key, Section, keys};
 use crate::profile::Profile;
 use crate::reader::{Raw, Table};
+use crate::toml_error;
 use crate::writer::Page;
 use arbiter_core::command::Mode;
 use arbiter_core::ids::PathId;
@@ -162,16 +163,7 @@ impl Document {
         let root = match DeTable::parse(text) {
             Ok(root) => root,
             Err(error) => {
-                let has_list_of_tables = text.split('[').any(|rest| rest.trim_start().starts_with('{'));
-                let help = if error.message() == "duplicate key" && has_list_of_tables {
-                    "write each key once in its table. If the file has a list such as `probe = [{…}]`, add to that list"
-                } else if error.message() == "duplicate key" {
-                    "write each key once in its table, and each repeated table with two brackets, as in `[[node]]`"
-                } else {
-                    ""
-                };
-                let message = format!("the file is not valid TOML: {}", error.message());
-                context.error(error.span(), "", message, help);
+                toml_error::report(text, &error, sections(), context);
                 return None;
             }
         };

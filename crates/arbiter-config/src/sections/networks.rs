@@ -1,9 +1,9 @@
 //! Keys whose value is a list of IPv4 networks.
 
-use crate::config::Ipv4Net;
 use crate::keys::Key;
 use crate::reader::Table;
 use arbiter_core::destination::Destination;
+use ipnet::Ipv4Net;
 
 /// At least one network, and at most `most`. `None` if the key is missing, or if one of them is wrong.
 pub(super) fn read(table: &mut Table<'_, '_>, key: Key, most: usize) -> Option<Vec<Ipv4Net>> {
@@ -16,12 +16,12 @@ pub(super) fn read(table: &mut Table<'_, '_>, key: Key, most: usize) -> Option<V
     }
     let network = |(i, text): (usize, &&str)| {
         let (message, help) = match text.parse::<Ipv4Net>() {
-            Ok(network) if network == network.network() => return Some(network),
+            Ok(network) if network == network.trunc() => return Some(network),
             Ok(network) => {
                 let message = format!("`{text}` has bits set beyond its prefix");
-                (message, format!("write `{}`", network.network()))
+                (message, format!("write `{}`", network.trunc()))
             }
-            Err(()) => (
+            Err(_) => (
                 format!("`{text}` is not an IPv4 network"),
                 format!("for example `{} = {example}`", key.name),
             ),
@@ -34,8 +34,10 @@ pub(super) fn read(table: &mut Table<'_, '_>, key: Key, most: usize) -> Option<V
 }
 
 pub(super) fn destinations(networks: impl IntoIterator<Item = Ipv4Net>) -> Vec<Destination> {
-    networks
-        .into_iter()
-        .filter_map(|network| Destination::of_ipv4((network.address, network.prefix_len())))
-        .collect()
+    networks.into_iter().map(Destination::from).collect()
+}
+
+/// Whether the two have an address in common.
+pub(super) fn overlap(one: Ipv4Net, other: Ipv4Net) -> bool {
+    one.contains(&other) || other.contains(&one)
 }

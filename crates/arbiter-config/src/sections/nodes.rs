@@ -1,9 +1,9 @@
 //! `[[node]]`: the nodes, their zones and their addresses.
 
 use crate::address::{can_listen, host_and_port};
+use crate::characters::trimmed;
 use crate::context::Context;
 use crate::keys::{Holds::*, Key, keys};
-use crate::lookalike::trimmed;
 use crate::reader::{Table, described};
 use crate::writer::Page;
 use arbiter_core::ids::NodeId;

@@ -11,7 +11,7 @@ pub(super) fn check(context: &mut Context, policy: &Policy, nodes: &[NodeEntry],
         let Subject::Path(path) = &probe.subject else { continue };
         let senders = nodes.iter().filter(|node| probe.observers.contains(&node.policy.id));
         let of_nodes = senders.filter_map(|node| Some(node.address.parse::<SocketAddr>().ok()?.ip()));
-        let in_tunnel = tunnels.iter().filter(|it| it.path == *path).map(|it| IpAddr::V4(it.inside.address));
+        let in_tunnel = tunnels.iter().filter(|it| it.path == *path).map(|it| IpAddr::V4(it.inside.addr()));
         // A service on loopback may test the tunnel itself.
         let mut own = of_nodes.chain(in_tunnel).chain(probe.source).filter(|it| !it.is_loopback());
         if let Some(own) = own.find(|own| probe.targets().any(|target| target == *own)) {

@@ -339,7 +339,7 @@ fn kind(table: &mut Table<'_, '_>) -> ProbeKind {
     let size_bytes = table.integer(SIZE).unwrap_or_default();
     let dont_fragment = table.flag(DONT_FRAGMENT);
     let child: String = table.name(CHILD);
-    table.warn_of_lookalikes(CHILD, &child);
+    table.warn_of_invisible(CHILD, &child);
     let socket = table.exact_text(VICI).unwrap_or_default().to_owned();
     let required = match kind {
         Kind::Tcp => Some(PORT),

@@ -3,10 +3,11 @@
 //! The rendered files of the site's routers need this. Only a policy with BGP or forwarded probes has the subnets.
 
 use super::networks;
-use crate::config::{Ipv4Net, ReturnRoute, Returned, TunnelConfig};
+use crate::config::{ReturnRoute, Returned, TunnelConfig};
 use crate::context::Context;
 use arbiter_core::ids::PathId;
 use arbiter_core::policy::{Bgp, Level, Policy, Problem, Route, TableFilter};
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -84,7 +85,7 @@ impl Subnets {
 
         // In this order, a network comes right before the first one that it contains.
         for (earlier, (subnet, place)) in all.keys().zip(all.iter().skip(1)) {
-            if earlier.overlaps(**subnet) {
+            if super::networks::overlap(**earlier, **subnet) {
                 let help = "write each subnet as EC2 shows it: each address belongs to one";
                 context.error_at(place, format!("`{subnet}` overlaps the subnet `{earlier}`"), help);
             }
@@ -194,7 +195,7 @@ fn add_subnet(subnet: Ipv4Net, place: &str, route: &Route, tunnels: &mut [Tunnel
         let Some(rank) = route.paths.iter().position(|path| *path == tunnel.path) else { continue };
         let earlier = tunnel.returns.iter().find(|earlier| earlier.network == subnet);
 
-        if !tunnel.networks.iter().any(|network| network.covers(subnet)) {
+        if !tunnel.networks.iter().any(|network| network.contains(&subnet)) {
             let message =
                 format!("`{subnet}` is in none of the `networks` of the tunnel of `{}`", tunnel.path);
             problem =
@@ -217,7 +218,7 @@ fn add_subnet(subnet: Ipv4Net, place: &str, route: &Route, tunnels: &mut [Tunnel
 fn add_the_rest(tunnel: &mut TunnelConfig, rank: usize, has_choice: bool) {
     let mut rest = Vec::new();
     if let Some(IpAddr::V4(address)) = tunnel.private.filter(|_| has_choice && tunnel.shared.is_none())
-        && tunnel.networks.iter().any(|network| network.contains(address))
+        && tunnel.networks.iter().any(|network| network.contains(&address))
     {
         rest.push(ReturnRoute { network: address.into(), kind: Returned::Gateway, rank: 0 });
     }

@@ -127,7 +127,7 @@ fn subnets(table: &mut Table<'_, '_>, on_premises: bool) -> List {
     let mut subnets = Vec::new();
     for (i, subnet) in networks::read(table, SUBNETS, SUBNETS_MAX).into_iter().flatten().enumerate() {
         let field = format!("{}[{i}]", SUBNETS.field);
-        if subnet.halves().is_none() {
+        if subnet.prefix_len() == subnet.max_prefix_len() {
             table.error(&field, format!("`{subnet}` is a single address"), "write the network of its subnet");
         }
         subnets.push((subnet, table.place(&field)));

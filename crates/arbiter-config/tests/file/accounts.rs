@@ -1,7 +1,6 @@
 //! Roles in other accounts, further interfaces, and tables by their tags.
 
 use crate::notify::{EXAMPLE, read};
-use arbiter_core::compat::feature::too_new;
 use std::collections::BTreeSet;
 
 fn with_route(keys: &str) -> String {
@@ -13,12 +12,10 @@ fn with_route(keys: &str) -> String {
 const BY_TAGS: &str = "vpc = \"vpc-1\"\ntable_tags = [\"Name = private-*\"]";
 
 #[test]
-fn each_of_them_is_read_back_and_needs_the_newer_rules() {
-    assert!(too_new(&read(EXAMPLE).unwrap(), 5).is_none());
+fn each_of_them_is_read_back() {
     let roles = EXAMPLE.replace("# role = \"arn", "role = \"arn").replace("# external_id", "external_id");
     for text in [roles, EXAMPLE.replace("# interface = \"eni", "interface = \"eni"), with_route(BY_TAGS)] {
         let policy = read(&text).unwrap_or_else(|refused| panic!("{refused}"));
-        assert!(too_new(&policy, 5).is_some());
         assert_eq!(read(&arbiter_config::render_policy(&policy)), Ok(policy));
     }
 }

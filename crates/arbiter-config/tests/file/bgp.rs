@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 
 use arbiter_config::{Refused, parse_policy, render_policy, with_policy};
-use arbiter_core::compat::feature::too_new;
 use arbiter_core::policy::Policy;
 use std::path::Path;
 
@@ -35,8 +34,7 @@ fn two_as_numbers_give_the_sessions_and_all_that_they_announce() {
 }
 
 #[test]
-fn only_a_policy_with_bgp_has_what_older_nodes_would_drop() {
-    assert!(too_new(&with_bgp(), 7).is_some());
+fn without_bgp_the_policy_has_no_subnets() {
     assert!(read(WITHOUT).unwrap().routes.iter().all(|route| route.subnets.is_empty()));
 }
 

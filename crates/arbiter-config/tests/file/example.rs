@@ -211,7 +211,6 @@ fn failback_can_be_switched_off() {
     let manual = read(&example.replace("failback = true", "failback = false"));
     assert!(manual.manual_failback && !read(example).manual_failback);
     assert_eq!(read(&arbiter_config::with_policy(path, example, &manual).unwrap()), manual);
-    assert!(arbiter_core::compat::feature::too_new(&manual, 7).is_some());
 }
 
 #[test]

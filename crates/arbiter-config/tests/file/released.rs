@@ -1,52 +1,48 @@
-//! This program reads the files of released versions, with the same meaning.
+//! This program reads the files of each release with the same meaning.
 //!
-//! `tests/fixtures/VERSION/cluster.toml` has every key of that version, and `policy.toml` beside it is the resulting policy.
-//! `WRITE_FORMAT_FIXTURES=1` writes a missing `policy.toml`. The files of a released version never change.
+//! Together, the files of a recording have every key of its release. `NAME.shown` is the policy that the release has made of `NAME.toml`.
 
-use arbiter_config::{Config, load, render_policy};
+#![expect(clippy::unwrap_used, reason = "a helper that fails fails its test")]
+
+use arbiter_config::{Config, load, parse_policy, read, render_policy};
+use arbiter_releases::Recording;
 use std::path::{Path, PathBuf};
 
-fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")
+fn files(recording: Recording, extension: &str) -> Vec<PathBuf> {
+    let all = std::fs::read_dir(recording.folder()).unwrap().map(|entry| entry.unwrap().path());
+    let found: Vec<PathBuf> = all.filter(|file| file.extension().is_some_and(|it| it == extension)).collect();
+    assert!(found.len() >= 3, "{recording:?}");
+    found
 }
 
-fn read(version: &str) -> Config {
-    let path = fixtures().join(version).join("cluster.toml");
-    let read = ["strongswan-1", "strongswan-2", "witness"].map(|node| {
-        let loaded = load(&path, node).unwrap_or_else(|refused| panic!("{version}: {refused}"));
-        assert_eq!(loaded.warnings, [], "{version}");
-        assert!(loaded.config.local.address.ends_with(":7400"), "{:?}", loaded.config.local);
-        loaded.config
-    });
-    let [first, ..] = read;
-    first
+fn loaded(file: &Path, node: &str) -> Config {
+    load(file, node).unwrap_or_else(|refused| panic!("{refused}")).config
+}
+
+fn node_names(file: &Path) -> Vec<String> {
+    let (policy, _) = parse_policy(file, &read(file).unwrap()).unwrap_or_else(|refused| panic!("{refused}"));
+    policy.nodes.into_iter().map(|node| node.name).collect()
 }
 
 #[test]
-fn files_of_released_versions_keep_their_meaning() {
-    let mut versions: Vec<String> = std::fs::read_dir(fixtures())
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-        .collect();
-    versions.sort();
-    let ours = env!("CARGO_PKG_VERSION");
-    assert!(versions.iter().any(|version| version == ours), "there is no tests/fixtures/{ours}: add it");
-    for version in versions {
-        let means = render_policy(&read(&version).policy);
-        let path = fixtures().join(&version).join("policy.toml");
-        if !path.exists() && std::env::var_os("WRITE_FORMAT_FIXTURES").is_some_and(|value| !value.is_empty())
-        {
-            std::fs::write(&path, &means).unwrap();
+fn each_node_reads_each_file_of_each_release() {
+    for file in arbiter_releases::of_each_release().flat_map(|recording| files(recording, "toml")) {
+        for node in node_names(&file) {
+            let address = loaded(&file, &node).local.address;
+            assert!(address.ends_with(":7400"), "{}: {address}", file.display());
         }
-        let meant =
-            std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    }
+}
+
+#[test]
+fn each_file_means_the_policy_that_its_release_has_shown() {
+    for shown in arbiter_releases::of_each_release().flat_map(|recording| files(recording, "shown")) {
+        let means = render_policy(&loaded(&shown.with_extension("toml"), "witness").policy);
+
         // A later version may have more keys, never fewer, and never other values.
         let mut lines = means.lines();
-        for line in meant.lines().filter(|line| !line.starts_with("version ")) {
-            assert!(
-                lines.any(|now| now == line),
-                "of version {version}: `{line}` is not meant any more:\n{means}"
-            );
+        for line in read(&shown).unwrap().lines().filter(|line| !line.starts_with('#')) {
+            assert!(lines.any(|now| now == line), "{}: `{line}` is not meant:\n{means}", shown.display());
         }
     }
 }

@@ -61,7 +61,6 @@ fn a_witness_is_restartable_only_if_the_file_says_so() {
         let text = with_witness(keys) + PROBE;
         let policy = read(&text).unwrap();
         assert!(policy.restartable_witness(NodeId(3)).is_some());
-        assert!(arbiter_core::compat::feature::too_new(&policy, 8).is_some());
         assert_eq!(read(&render_policy(&policy)).unwrap(), policy);
         for (text, wanted) in [(EXAMPLE, policy), (&text, read(EXAMPLE).unwrap())] {
             assert_eq!(

@@ -1,7 +1,6 @@
 //! `[[site]]`, and the probes that go with several sites.
 
 use arbiter_config::{parse_policy, render_policy};
-use arbiter_core::compat::feature::too_new;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use std::path::Path;
@@ -33,7 +32,6 @@ fn a_site_has_paths_and_probes_of_its_own_and_the_tables_of_other_routes() {
     assert_eq!(homes, [("rtb-468f5222", "branch-strongswan-1"), ("rtb-4b8f522f", "branch-strongswan-2")]);
     let probe = policy.probes.last().unwrap();
     assert_eq!((&probe.observers[..], probe.targets().count()), (&[NodeId(2)][..], 2));
-    assert!(too_new(&policy, 6).is_some() && too_new(&read("").unwrap(), 6).is_none());
 }
 
 #[test]

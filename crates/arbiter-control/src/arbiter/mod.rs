@@ -31,7 +31,7 @@ use arbiter_core::flow::Watch;
 use arbiter_core::ids::{IntentId, NodeId};
 use arbiter_core::notice;
 use arbiter_core::plan::{PlannedAction, is_at_rest, plan};
-use arbiter_core::state::RULES_VERSION;
+use arbiter_core::state::{LAST_RELEASED_RULES, RULES_VERSION};
 use arbiter_core::time::{LogMs, MonoMs};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -175,14 +175,16 @@ impl Arbiter {
         self.proposals.maintain(supported_by, &self.observed.digest.restless, &mut by);
     }
 
-    /// Returns all nodes if there is a newer version of the rules and every node supports it.
+    /// Returns all nodes if there is a newer version of the rules and every node supports it. No node takes part that lacks those of the
+    /// last release, so the way there needs nobody's report.
     fn supporters_of_next_rules(&self) -> Option<Vec<NodeId>> {
         let version = self.observed.state.rules_version + 1;
         let knows = |node: NodeId| {
             self.observed.report_table.report(node).is_some_and(|report| report.rules_supported >= version)
         };
         let all = || self.observed.state.remaining();
-        (version <= RULES_VERSION && all().all(knows)).then(|| all().collect())
+        let is_supported = version <= LAST_RELEASED_RULES || version <= RULES_VERSION && all().all(knows);
+        is_supported.then(|| all().collect())
     }
 
     /// Log time. Only the leader knows it exactly.

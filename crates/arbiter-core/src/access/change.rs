@@ -25,11 +25,11 @@ pub enum AccessChange {
     Revoke {
         name: String,
     },
-    /// Ends the node's key and its disk, its token, and the unused tokens that root has made there. Since rules version 9.
+    /// Ends the node's key and its disk, its token, and the unused tokens that root has made there.
     RevokeNode {
         node: NodeId,
     },
-    /// Root lets these count again after a recovery. Since rules version 10.
+    /// Root lets these count again after a recovery.
     Confirm {
         people: Vec<String>,
         nodes: Vec<NodeId>,
@@ -44,7 +44,7 @@ pub enum AccessChange {
         name: String,
         secret: Option<SecretText>,
     },
-    /// The first list, for a log that was formed without one. Before rules version 9, it replaces any list with a lower serial.
+    /// The first list, for a log that was formed without one.
     Restore(AccessList),
 }
 

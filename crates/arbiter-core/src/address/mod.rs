@@ -10,5 +10,5 @@ mod tests;
 mod verdicts;
 
 pub use keeper::{Keeper, KeeperInputs, Order};
+pub(crate) use verdicts::judge;
 pub use verdicts::{SHOWN_LATE_MS, has_arrived, is_waiting};
-pub(crate) use verdicts::{judge, needing_it};

@@ -220,7 +220,6 @@ proptest::proptest! {
     #[test]
     fn the_check_accepts_every_planned_move(mut random in random()) {
         let mut cluster = cluster();
-        cluster.state.rules_version = random.pick(&[6, 7, 7]);
         for _ in 0..20 {
             cluster.after(random.pick(&[100, 5_000, 40_000]));
             let (gateway, reason) = (gateway(random.pick(&[1, 2])), "patches".to_owned());
@@ -230,8 +229,9 @@ proptest::proptest! {
                 _ => {}
             }
             let evidence = random.evidence(&cluster.state.policy);
-            if !proofs(cluster.plan(&evidence)).is_empty() {
-                proves_it(&mut cluster, &evidence);
+            let records = proofs(cluster.plan(&evidence));
+            if !records.is_empty() {
+                cluster.applies(Command::Records { stamp: cluster.stamp(), records });
             }
             let before = cluster.clone();
             for planned in before.plan(&evidence).actions {

@@ -17,9 +17,7 @@ pub const SHOWN_LATE_MS: u64 = 60_000;
 /// be from the last time that it was there.
 pub fn has_arrived(state: &ClusterState, evidence: &Evidence, now: LogMs, route: &Route) -> bool {
     let Some(assignment) = state.assignments.get(&route.id) else { return false };
-    let is_newer = |facts: &&RouteFacts| {
-        facts.age_ms <= now.since_ms(assignment.since) || !state.records_address_tries()
-    };
+    let is_newer = |facts: &&RouteFacts| facts.age_ms <= now.since_ms(assignment.since);
     let seen = evidence.routes.get(&route.id).filter(is_newer).and_then(|facts| facts.target.as_ref());
     let call = assignment.own.back().filter(|own| own.after == assignment.target);
     seen == Some(&assignment.target) || call.is_none_or(|own| own.outcome == Some(Outcome::Done))
@@ -55,7 +53,7 @@ pub(crate) fn judge(
 }
 
 /// The probes of a path that can't succeed without the address.
-pub(crate) fn needing_it<'a>(policy: &'a Policy, path: &PathId) -> impl Iterator<Item = &'a Probe> {
+fn needing_it<'a>(policy: &'a Policy, path: &PathId) -> impl Iterator<Item = &'a Probe> {
     let subject = Subject::Path(path.clone());
     policy.probes.iter().filter(move |probe| probe.subject == subject && probe.kind != ProbeKind::Forwarding)
 }
@@ -140,10 +138,7 @@ impl Held<'_> {
         let arrived = has_arrived(self.state, self.evidence, self.now, self.route);
         if let Some(seen) = self.read_elsewhere().filter(|_| arrived && holder.says.verdict != Verdict::Up) {
             if other.says.verdict == Verdict::Up {
-                let is_reported = holder.heard_ms.is_some() && !holder.facts.is_empty();
-                if is_reported || self.state.records_address_tries() {
-                    holder.fails("has lost the address");
-                }
+                holder.fails("has lost the address");
                 return;
             }
             return [holder, other]
@@ -155,7 +150,7 @@ impl Held<'_> {
         let is_mute = holder.facts.iter().chain(&other.facts).all(|(_, fact)| fact.unproven);
         if holder.says.viability == Viability::Dead {
             other.stands_by(held_ms);
-        } else if arrived && self.called_ms() < self.rests_for_ms(holder) {
+        } else if arrived && self.called_ms() < self.assignment.rests_for_ms(self.address) {
             other.fails("had no replies either when it last had the address");
         } else if arrived && !is_mute {
             other.stands_by(held_ms);
@@ -188,11 +183,6 @@ impl Held<'_> {
         let counts = facts.age_ms <= self.state.policy.timing.observation_stale_after_ms()
             && self.called_ms() > facts.age_ms.saturating_add(lag_ms);
         facts.target.as_ref().filter(|seen| counts && **seen != self.assignment.target)
-    }
-
-    fn rests_for_ms(&self, holder: &Side<'_>) -> u64 {
-        let facts = holder.facts.iter().map(|(_, fact)| *fact);
-        self.state.address_rests_for_ms(self.address, self.assignment, facts, self.now)
     }
 
     /// A gateway that never had the address never had an answer. Its losses count if the same target has answered the other gateway.

@@ -18,12 +18,10 @@ pub fn assess(
 ) {
     let probes = Assessor::of(state, evidence, paths);
     let mut all = probes.as_ref().map(Assessor::assess).unwrap_or_default();
-    if state.has_trials() {
-        link_pings::add(&mut all, state, evidence, paths);
-        route_probes::add(&mut all, state, evidence, paths, now);
-        connections::add(&mut all, state, evidence, paths, now);
-        silent_site::add(&mut all, state, evidence, now);
-    }
+    link_pings::add(&mut all, state, evidence, paths);
+    route_probes::add(&mut all, state, evidence, paths, now);
+    connections::add(&mut all, state, evidence, paths, now);
+    silent_site::add(&mut all, state, evidence, now);
     silent_node::add(&mut all, &state.policy, evidence, probes.as_ref());
 
     for (path, judgement) in paths {

@@ -1,4 +1,4 @@
-//! What the reported probes prove about the two paths of an address. Since rules version 7: before, the leader recorded its conclusions.
+//! What the reported probes prove about the two paths of an address.
 
 use super::observed::Observed;
 use crate::command::Outcome;
@@ -21,7 +21,7 @@ pub(super) struct Shared<'a> {
 impl<'a> Observed<'a> {
     /// `None` if the path needs no address, or if its address has no assignment.
     pub fn shared(&'a self, path: &Path) -> Option<Shared<'a>> {
-        let route = self.policy.address_of(&path.id).filter(|_| self.state.records_address_tries())?;
+        let route = self.policy.address_of(&path.id)?;
         let assigned = self.state.assignments.get(&route.id).filter(|it| route.paths.contains(&it.path))?;
         let other = self.policy.path(route.paths.iter().find(|id| **id != assigned.path)?)?;
         let (address, holder) = (route.address()?, self.policy.path(&assigned.path)?);
@@ -30,8 +30,7 @@ impl<'a> Observed<'a> {
 
     /// Whether the path has lacked nothing but its address for at least this long, as far as anybody can know.
     pub fn stands_by(&self, path: &Path, at_least_ms: u64) -> bool {
-        let Some(address) = self.policy.address_of(&path.id).filter(|_| self.state.records_address_tries())
-        else {
+        let Some(address) = self.policy.address_of(&path.id) else {
             return false;
         };
         let is_heard = self.gateway_of(path).is_some_and(|gateway| self.hears_for(gateway.node, at_least_ms));
@@ -46,10 +45,10 @@ impl<'a> Observed<'a> {
     pub fn is_on_its_way(&self, address: &Route, assigned: &Assignment) -> bool {
         let is_open = |own: &OwnIntent| own.after == assigned.target && own.outcome != Some(Outcome::Done);
         let since_ms = self.state.log_now().since_ms(assigned.since);
-        let is_shown = self.evidence.routes.get(&address.id).is_some_and(|read| {
-            read.target.as_ref() == Some(&assigned.target)
-                && (read.age_ms <= since_ms || !self.state.records_address_tries())
-        });
+        let is_shown =
+            self.evidence.routes.get(&address.id).is_some_and(|read| {
+                read.target.as_ref() == Some(&assigned.target) && read.age_ms <= since_ms
+            });
         assigned.own.back().is_some_and(is_open) && !is_shown
     }
 

@@ -3,13 +3,12 @@
 use super::observed::Observed;
 use crate::evidence::{Evidence, Verdict};
 use crate::policy::{Gateway, Path, Policy};
-use crate::state::{ClusterState, RULES_VERSION};
+use crate::state::ClusterState;
 use std::sync::LazyLock;
 
-/// Under the newest rules, and without addresses.
+/// Without addresses.
 fn observed<'a>(policy: &'a Policy, evidence: &'a Evidence) -> Observed<'a> {
-    static STATE: LazyLock<ClusterState> =
-        LazyLock::new(|| ClusterState { rules_version: RULES_VERSION, ..ClusterState::default() });
+    static STATE: LazyLock<ClusterState> = LazyLock::new(ClusterState::default);
     Observed { policy, evidence, state: &STATE }
 }
 

@@ -3,6 +3,7 @@
 use super::observed::{Observed, require};
 use crate::evidence::Evidence;
 use crate::ids::RouteId;
+use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
 use crate::state::ClusterState;
 use crate::time::LogMs;
@@ -17,7 +18,7 @@ pub fn contested_by<'a>(
     let assignment = state.assignments.get(route)?;
     let facts = evidence.routes.get(route)?;
     let seen = facts.target.as_ref()?;
-    if !state.spares_contested() || *seen == assignment.target || !assignment.is_acknowledged() {
+    if planted(Bug::ContestedStopped) || *seen == assignment.target || !assignment.is_acknowledged() {
         return None;
     }
 

@@ -1,4 +1,4 @@
-//! The conditions on forwarded probes. Since rules version 9.
+//! The conditions on forwarded probes.
 
 use super::observed::Observed;
 use crate::forwarded::{Measurement, Packets, ProbeKey, Reach, Role, sources};
@@ -40,8 +40,7 @@ impl<'a> Observed<'a> {
 
     pub fn drops_requests(&self, route: &Route, path: &PathId) -> bool {
         let mut heard = self.evidence.nodes.iter().filter(|(node, _)| self.hears(**node));
-        let loses_pings =
-            self.state.has_hold_downs() && heard.any(|(_, facts)| facts.link_pings.get(path) == Some(&false));
+        let loses_pings = heard.any(|(_, facts)| facts.link_pings.get(path) == Some(&false));
 
         loses_pings
             || self

@@ -55,18 +55,17 @@ pub(super) fn check_stop(
         })?;
     }
     require(facts.state == InstanceState::Running, || format!("the provider says {}", facts.state))?;
-    // Every node keeps this text in its history, so it must be the same as in released versions.
     require(facts.keeps_address, || "it has no Elastic IP: its address would change".to_owned())?;
-    if let Some(why) = state.restart_refusal(facts) {
+    if let Some(why) = &facts.restart_refused {
         return Err(format!("it could not be started again: {why}"));
     }
     if let Some(group) = &facts.auto_scaling_group {
         return Err(format!("it belongs to the Auto Scaling group {group}: a stop would get it terminated"));
     }
-    require(!state.waits_for_boot(facts), || "it still boots".to_owned())?;
+    require(!facts.initializing, || "it still boots".to_owned())?;
     another_gateway_runs(state, &observed, gateway)?;
     zone_is_heard(state, &observed, gateway)?;
-    majority_remains(state, &observed, gateway)?;
+    majority_remains(&observed, gateway)?;
     if cause == Cause::OperatorRestart {
         return restart::routes_keep_working(state, &observed, gateway);
     }
@@ -97,14 +96,14 @@ fn another_gateway_runs(
 }
 
 /// The voters that remain must be able to commit the start of the gateway.
-fn majority_remains(state: &ClusterState, observed: &Observed<'_>, gateway: &Gateway) -> Result<(), String> {
+fn majority_remains(observed: &Observed<'_>, gateway: &Gateway) -> Result<(), String> {
     let evidence = observed.evidence;
     let remains = |voter: &&NodeId| {
         **voter != gateway.node && observed.hears(**voter) && !evidence.behind.contains(*voter)
     };
     let enough = evidence.voters.iter().filter(remains).count() * 2 > evidence.voters.len();
     let enough = enough || planted(Bug::MajoritySpent);
-    require(enough || !state.spares_majority(), || "no majority would remain to start it again".to_owned())
+    require(enough, || "no majority would remain to start it again".to_owned())
 }
 
 /// Nodes of one zone that fall silent within this time may have failed with it.
@@ -117,7 +116,7 @@ fn zone_is_heard(state: &ClusterState, observed: &Observed<'_>, gateway: &Gatewa
     let gateway_ms = observed.silence_ms(gateway.node).unwrap_or(0);
     let apart = |node: NodeId| {
         let before_ms = observed.silence_ms(node).unwrap_or(0).saturating_sub(gateway_ms);
-        state.compares_silences() && (before_ms >= TOGETHER_MS || gateway_ms >= ZONE_EXCUSES_MS)
+        before_ms >= TOGETHER_MS || gateway_ms >= ZONE_EXCUSES_MS
     };
     let gone_too = |node: &&crate::policy::NodePolicy| {
         node.zone == gateway.zone && node.id != gateway.node && !observed.hears(node.id) && !apart(node.id)
@@ -181,7 +180,7 @@ pub(super) fn no_person_stopped(
     let started = state.instances.get(instance).and_then(|record| record.last_start);
     let failed = started.is_some_and(|at| now.since_ms(at) < limits.start_owed_for_ms)
         && FAILED_STARTS.contains(&reason.code.as_str());
-    let allowed = state.starts_without_own_stop() && limits.enabled && gateway.remediate;
+    let allowed = limits.enabled && gateway.remediate;
     allowed && (failed || reason.code == SCHEDULED_STOP)
 }
 
@@ -213,9 +212,7 @@ pub(super) fn check_close(
         RestartEnding::NotStopped => {
             let missed = slot.stop_end.is_some_and(|(end, _)| end == StopEnd::DidNotHappen);
             let missed = missed || planted(Bug::MissedStopAssumed);
-            require(state.knows_stop_outcomes() && missed && slot.start.is_none(), || {
-                "it may have been stopped".to_owned()
-            })
+            require(missed && slot.start.is_none(), || "it may have been stopped".to_owned())
         }
         RestartEnding::Gone => {
             let gone = facts.is_some_and(|facts| observed.is_gone(facts));
@@ -242,8 +239,7 @@ pub(super) fn check_close(
                 "the provider does not say that it is running".to_owned()
             })?;
             let unfit = facts.is_some_and(|facts| {
-                let refused = state.restart_refusal(facts).is_some();
-                !facts.keeps_address || facts.auto_scaling_group.is_some() || refused
+                !facts.keeps_address || facts.auto_scaling_group.is_some() || facts.restart_refused.is_some()
             });
             let over = unfit || state.gives_up(slot, state.log_now());
             require(over, || "it has attempts left".to_owned())
@@ -256,7 +252,5 @@ pub(super) fn check_close(
 fn runs_without_our_start(state: &ClusterState, slot: &RestartLock, facts: Option<&InstanceFacts>) -> bool {
     let grace_ms = state.policy.remediation.force_stop_after_ms;
     let over = |(_, ended): (StopEnd, LogMs)| state.log_now().since_ms(ended) >= grace_ms;
-    state.knows_stop_outcomes()
-        && slot.stop_end.is_some_and(over)
-        && facts.is_some_and(|facts| facts.state == InstanceState::Running)
+    slot.stop_end.is_some_and(over) && facts.is_some_and(|facts| facts.state == InstanceState::Running)
 }

@@ -23,7 +23,6 @@ mod tests;
 pub use contested::contested_by;
 
 use crate::command::{Action, Cause, Intent, RestartEnding};
-use crate::compat::counters::Counted;
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
@@ -74,7 +73,7 @@ pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &Route
     let must_leave = state.assignments.get(route).is_some_and(|assigned| {
         assigned.tries.on_trial || policy.path(&assigned.path).is_some_and(|from| observed.path_is_dead(from))
     });
-    state.leaves_dead_gateways() && must_leave
+    must_leave
         || policy
             .path(to)
             .is_some_and(|to| observed.path_can_take(to, policy.timing.frozen_leaves_after_ms()))
@@ -88,13 +87,6 @@ pub fn watched(
     cause: Cause,
 ) -> BTreeSet<RouteId> {
     observed::Observed::new(state, evidence).watched(route, cause)
-}
-
-/// What the counters of two paths show when a route leaves the first for the second.
-pub fn counted(state: &ClusterState, evidence: &Evidence, [from, to]: [&PathId; 2]) -> Option<Counted> {
-    let observed = observed::Observed::new(state, evidence);
-    let from = observed.passage(from).filter(|passage| passage.sent > 0)?;
-    Some(Counted { from, to: observed.passage(to) })
 }
 
 /// What a path that is `Up` loses of a route's forwarded probes.
@@ -125,11 +117,6 @@ pub fn loses_packets(state: &ClusterState, evidence: &Evidence, route: &RouteId,
         .policy
         .route(route)
         .is_some_and(|route| observed::Observed::new(state, evidence).loses_packets(route, trial))
-}
-
-/// Whether the counters of a path speak against it.
-pub fn is_silent(state: &ClusterState, evidence: &Evidence, path: &PathId) -> bool {
-    observed::Observed::new(state, evidence).is_silent(path)
 }
 
 /// Whether the evidence supports closing the slot.
@@ -181,5 +168,5 @@ pub fn evidence_for<'a>(
     let addresses = routes.iter().filter_map(|id| policy.moves_with(policy.route(id)?));
     let mut addresses: BTreeSet<_> = addresses.map(|address| address.id.clone()).collect();
     routes.append(&mut addresses);
-    evidence.restricted_to(policy, &routes, &gateways).for_log(state.rules_version)
+    evidence.restricted_to(policy, &routes, &gateways)
 }

@@ -11,7 +11,6 @@ use crate::state::ClusterState;
 pub(super) struct Observed<'a> {
     pub policy: &'a Policy,
     pub evidence: &'a Evidence,
-    /// For the version of the rules, and for what is known of addresses.
     pub state: &'a ClusterState,
 }
 
@@ -43,10 +42,9 @@ impl<'a> Observed<'a> {
         };
         let mut probes: Vec<_> = self.policy.probes.iter().filter(decides).collect();
         // A probe without a single answer is no evidence, unless there is nothing else that can show that the subject works.
-        let strict = self.state.needs_proof_through_path();
         let none_sends = !probes.iter().any(|probe| probe.kind.sends_packets());
-        let is_kernel = |probe: &Probe| strict && probe.kind == ProbeKind::Forwarding;
-        let shows = |probe: &Probe| !strict || probe.kind.sends_packets() || none_sends && !is_kernel(probe);
+        let is_kernel = |probe: &Probe| probe.kind == ProbeKind::Forwarding;
+        let shows = |probe: &Probe| probe.kind.sends_packets() || none_sends && !is_kernel(probe);
         // On a line that loses 3 % of its pings one by one, a session that has just ended may only have lost its packets.
         let fact = |probe: &Probe| self.evidence.nodes.get(&observer)?.probes.get(&probe.id);
         let mut answered = probes.iter().filter_map(|probe| fact(probe)).filter(|it| it.state == Verdict::Up);
@@ -58,8 +56,7 @@ impl<'a> Observed<'a> {
                 && fact(probe).is_some_and(|it| it.state == Verdict::Down && it.for_ms < 30_000)
         };
         let is_mute = |probe: &Probe| {
-            let abstains = strict
-                && probe.kind.is_session()
+            let abstains = probe.kind.is_session()
                 && (self.reported(observer, probe) == Verdict::Unknown || is_chance(probe));
             abstains || self.is_unproven(observer, probe)
         };
@@ -73,9 +70,7 @@ impl<'a> Observed<'a> {
     fn checks_only_the_kernel(&self, observer: NodeId, probe: &Probe) -> bool {
         let is_kernel =
             |probe: &Probe| probe.kind == ProbeKind::Forwarding && probe.role == ProbeRole::Required;
-        self.state.needs_proof_through_path()
-            && is_kernel(probe)
-            && self.required(&probe.subject, observer).into_iter().all(is_kernel)
+        is_kernel(probe) && self.required(&probe.subject, observer).into_iter().all(is_kernel)
     }
 
     fn reported(&self, observer: NodeId, probe: &Probe) -> Verdict {
@@ -234,8 +229,7 @@ impl<'a> Observed<'a> {
         let kernel_drops = |probe: &Probe| {
             probe.kind == ProbeKind::Forwarding && self.state(owner.node, probe).0 == Verdict::Down
         };
-        let beside =
-            self.policy.forwarding_probes_beside(path).filter(|_| self.state.shares_forwarding_probes());
+        let beside = self.policy.forwarding_probes_beside(path);
         self.state.is_revoked(&owner.id)
             || self.gateway_is_down(owner, 0)
             || self.provider(owner).is_some_and(cannot_forward)
@@ -349,8 +343,7 @@ impl<'a> Observed<'a> {
     pub fn all_have_had_answers(&self, path: &Path) -> bool {
         let subject = Subject::Path(path.id.clone());
         let decides = |probe: &&Probe| probe.subject == subject && probe.role == ProbeRole::Required;
-        let is_optional = |probe: &Probe| self.state.needs_proof_through_path() && probe.kind.is_session();
-        let mut required = self.policy.probes.iter().filter(decides).filter(|probe| !is_optional(probe));
+        let mut required = self.policy.probes.iter().filter(decides).filter(|probe| !probe.kind.is_session());
         required.all(|probe| !probe.observers.iter().any(|node| self.is_unproven(*node, probe)))
     }
 

@@ -28,7 +28,7 @@ pub(super) fn routes_keep_working(
     let force = state.overrides.restart.as_ref().is_some_and(|asked| asked.force);
     for route in routes_over(observed.policy, &gateway.id) {
         let affected = AffectedRoute { state, observed, gateway, route };
-        let in_doubt = state.unsettled_on(&state.resource_of(route)).next().is_some();
+        let in_doubt = state.unsettled_on(&route.resource()).next().is_some();
         require(!in_doubt, || format!("a call for route {} is in doubt", route.id))?;
         affected.must_use_its_alternative()?;
         if !force {

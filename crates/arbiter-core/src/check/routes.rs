@@ -84,9 +84,7 @@ impl<'a> Case<'a> {
         let is_last =
             self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
         let is_up = self.observed.gateway_is_up(gateway) && !self.state.is_about_to_stop(&gateway.id);
-        require(self.state.leaves_dead_gateways() && is_last && is_up, || {
-            format!("gateway {} is being stopped and started", gateway.id)
-        })
+        require(is_last && is_up, || format!("gateway {} is being stopped and started", gateway.id))
     }
 
     /// Whether the route moves with an address.
@@ -102,15 +100,12 @@ impl<'a> Case<'a> {
 
     /// The route may leave its assigned path, or the one to which somebody else has moved it.
     fn leaves(&self, may_leave: impl Fn(&Path) -> Result<(), String>) -> Result<(), String> {
-        let found_on = self.found_on().filter(|_| self.state.leaves_found_paths());
-        self.moves().and_then(&may_leave).or_else(|why| found_on.map_or(Err(why), &may_leave))
+        self.moves().and_then(&may_leave).or_else(|why| self.found_on().map_or(Err(why), &may_leave))
     }
 
     /// A path whose probes are lost is better than a dead one.
     fn is_better_than_dead(&self, from: &Path) -> bool {
-        self.state.leaves_dead_gateways()
-            && self.observed.path_is_dead(from)
-            && !self.observed.path_is_dead(self.to)
+        self.observed.path_is_dead(from) && !self.observed.path_is_dead(self.to)
     }
 
     fn can_take(&self) -> Result<(), String> {
@@ -164,7 +159,7 @@ impl<'a> Case<'a> {
 
     fn rescue(&self) -> Result<(), String> {
         self.moves()?;
-        let assigned = self.assigned.filter(|_| self.state.has_trials()).ok_or("the log has no trials")?;
+        let assigned = self.assigned.ok_or("the route has no assignment")?;
         self.observed.may_rescue(&self.route.id, assigned, self.to, self.now)?;
         self.can_take()
     }
@@ -185,8 +180,7 @@ impl<'a> Case<'a> {
 
     /// A call that only brings the route to its assigned path needs no more than that this path is no worse than where the route is.
     fn is_worth_a_call(&self) -> Result<(), String> {
-        let has_address =
-            self.state.records_address_tries() && self.observed.policy.address_of(&self.to.id).is_some();
+        let has_address = self.observed.policy.address_of(&self.to.id).is_some();
         let is_better = has_address && !self.observed.path_is_dead(self.to)
             || self.found_on().is_some_and(|from| self.is_better_than_dead(from));
         require(is_better || !self.observed.path_is_down(self.to), || format!("path {} is Down", self.to.id))
@@ -196,8 +190,7 @@ impl<'a> Case<'a> {
     fn is_last_alive(&self, assigned: &Assignment) -> bool {
         let paths = || self.route.paths.iter().filter_map(|id| self.observed.policy.path(id));
         let before = assigned.own.back().and_then(|own| own.before.as_ref());
-        self.state.leaves_dead_gateways()
-            && paths().any(|path| Some(&path.target) == before)
+        paths().any(|path| Some(&path.target) == before)
             && paths().all(|path| self.observed.path_is_dead(path) != (path.id == self.to.id))
     }
 
@@ -271,7 +264,7 @@ impl<'a> Case<'a> {
                 self.restores(seen)?;
                 self.changed_by_others(seen)
             }
-            Cause::Reissue if self.state.repeats_unread_calls() && self.seen().is_err() => {
+            Cause::Reissue if self.seen().is_err() => {
                 let assigned = self.assigned.ok_or("the route has no assignment")?;
                 require(assigned.path == self.to.id, || {
                     format!("the route is assigned to {}", assigned.path)
@@ -337,28 +330,20 @@ impl<'a> Case<'a> {
         require(rank(self.to) < rank(from), || format!("{} is not preferred to {}", self.to.id, from.id))?;
         self.is_not_held(from)?;
         self.not_drained()?;
-        let longest_ms = if self.has_answers_there(from) { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
+        let longest_ms = if self.has_answers_there() { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
         self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
     }
 
-    /// Whether the site answers through the new path already. With rules version 8, a router that can't be told counts when the route has
-    /// been away for its wait, and its present path has failed within that time too.
-    fn has_answers_there(&self, from: &Path) -> bool {
+    /// Whether the site answers through the new path already.
+    fn has_answers_there(&self) -> bool {
         let policy = self.observed.policy;
-        let has_waited =
-            self.assigned.is_some_and(|it| self.now.since_ms(it.since) >= self.failback_wait_ms());
-        let is_taken = match return_path::can_tell(policy, &self.to.id) {
-            Ok(()) => self.state.assignments.values().any(|other| other.path == self.to.id),
-            Err(_) if self.state.has_hold_downs() => false,
-            Err(_) => {
-                has_waited && !self.observed.path_is_up(from, self.failback_wait_ms() + RETURNS_TO_ANSWERS_MS)
-            }
-        };
-        is_taken && self.state.has_trials() && return_path::shares_way_back(policy, self.route)
+        return_path::can_tell(policy, &self.to.id).is_ok()
+            && return_path::shares_way_back(policy, self.route)
+            && self.state.assignments.values().any(|other| other.path == self.to.id)
     }
 
     fn failback_wait_ms(&self) -> u64 {
-        self.state.failback_wait_ms(&self.route.id, &self.to.id, self.now)
+        self.state.failback_wait_ms(&self.to.id, self.now)
     }
 
     fn is_not_held(&self, from: &Path) -> Result<(), String> {
@@ -372,8 +357,7 @@ impl<'a> Case<'a> {
         require(!self.is_followed(from), || format!("the followed cluster uses {}", from.id))?;
         self.not_drained()?;
         self.can_take()?;
-        let is_worse = self.state.leaves_bad_lines() && self.observed.line_is_clearly_worse(from, self.to);
-        require(is_worse, || {
+        require(self.observed.line_is_clearly_worse(from, self.to), || {
             format!("the link of {} is not clearly worse than that of {}", from.id, self.to.id)
         })
     }
@@ -431,8 +415,9 @@ impl<'a> Case<'a> {
         require(!self.observed.line_was_bad_lately(self.to), || {
             format!("the link of {} was degraded recently", self.to.id)
         })?;
-        let proven = !self.state.needs_answers_to_return() || self.observed.all_have_had_answers(self.to);
-        require(proven, || format!("a required probe of {} has never had an answer", self.to.id))
+        require(self.observed.all_have_had_answers(self.to), || {
+            format!("a required probe of {} has never had an answer", self.to.id)
+        })
     }
 
     fn asked(&self, asked: Option<&PathId>, how: &str) -> Result<(), String> {
@@ -464,12 +449,7 @@ impl<'a> Case<'a> {
 
     /// What the provider last showed of the route, at any age, if that was a path that is not `Up` now.
     fn last_seen_on_failed_path(&self) -> Option<&'a RouteFacts> {
-        let facts = self
-            .observed
-            .evidence
-            .routes
-            .get(&self.route.id)
-            .filter(|_| self.state.repairs_unread_routes())?;
+        let facts = self.observed.evidence.routes.get(&self.route.id)?;
         let mut paths = self.route.paths.iter().filter_map(|id| self.observed.policy.path(id));
         let is_there = |path: &Path| Some(&path.target) == facts.target.as_ref();
         paths.any(|path| is_there(path) && !self.observed.path_is_up(path, 0)).then_some(facts)

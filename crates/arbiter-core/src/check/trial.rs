@@ -1,8 +1,7 @@
-//! The conditions for the move back from a trial, and for a rescue. Since rules version 8.
+//! The conditions for the move back from a trial, and for a rescue.
 
 use super::observed::{Observed, require};
 use crate::command::Cause;
-use crate::compat::counters::Passage;
 use crate::connections::Record;
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
@@ -30,18 +29,6 @@ impl<'a> Observed<'a> {
     fn route_is_lost(&self, route: &RouteId, at_least_ms: u64) -> bool {
         let facts = self.of_route(route);
         !facts.is_empty() && facts.iter().all(|it| it.state == Verdict::Down && it.for_ms >= at_least_ms)
-    }
-
-    /// The counters of a path, if its node is heard.
-    pub fn passage(&self, id: &PathId) -> Option<Passage> {
-        let path = self.policy.path(id)?;
-        let node = self.gateway_of(path).map(|gateway| gateway.node).filter(|node| self.hears(*node))?;
-        self.evidence.nodes.get(&node)?.passages.get(id).copied()
-    }
-
-    /// Whether the counters of a path show no traffic in one of its directions.
-    pub fn is_silent(&self, id: &PathId) -> bool {
-        self.passage(id).is_some_and(|passage| passage.sent == 0 || passage.received == 0)
     }
 
     /// The routes whose probes decide about this move of a route or an address.
@@ -86,10 +73,7 @@ impl<'a> Observed<'a> {
     /// Whether the open trial of this assignment has failed, and came from `back`.
     pub fn trial_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
         let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
-        if trial.counted.is_some() && self.is_silent(&trial.to)
-            || self.state.is_recorded_as_dropping(&trial.to)
-            || self.loses_packets(route, trial)
-        {
+        if self.loses_packets(route, trial) {
             return true;
         }
         if trial.is_watched() {
@@ -104,19 +88,16 @@ impl<'a> Observed<'a> {
         later.any(|other| other.failed_trial().is_some_and(|failed| failed.is_same_move(trial, self.policy)))
     }
 
-    /// Whether the route has left a path that is still `Unknown`, and lacks return traffic on the new one. Since rules version 9.
+    /// Whether the route has left a path that is still `Unknown`, and lacks return traffic on the new one.
     pub fn unknown_grace_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
         let lacks_return_traffic = self.lacks_replies(route, &assigned.path)
             || self.loses_connections(&assigned.path, assigned.since)
             || self.misses_attempts(&assigned.path, assigned.since);
 
-        assigned.cause == Some(Cause::UnknownGrace)
-            && self.state.has_hold_downs()
-            && self.path_is_unknown(back, 0)
-            && lacks_return_traffic
+        assigned.cause == Some(Cause::UnknownGrace) && self.path_is_unknown(back, 0) && lacks_return_traffic
     }
 
-    /// The route's own probe is lost, or the route follows one whose probe was, or its gateway forwards nothing.
+    /// The route's own probe is lost, or the route follows one whose probe was.
     pub fn may_rescue(
         &self,
         route: &RouteId,
@@ -124,9 +105,6 @@ impl<'a> Observed<'a> {
         to: &Path,
         now: LogMs,
     ) -> Result<(), String> {
-        if self.state.is_recorded_as_dropping(&assigned.path) {
-            return Ok(());
-        }
         let leads =
             |it: &Trial| it.is_rescue() && it.is_watched() && it.from == assigned.path && it.to == to.id;
         let mut there =

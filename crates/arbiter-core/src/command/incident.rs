@@ -29,13 +29,13 @@ pub struct Incident {
     pub effect: String,
     /// What the cluster does next, or what to do.
     pub advice: String,
-    /// When it began, which is some seconds before its record. Since rules version 7.
+    /// When it began, which is some seconds before its record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_wall_ms: Option<UnixMs>,
-    /// The routes whose traffic has stopped. The history does not keep them. Since rules version 7.
+    /// The routes whose traffic has stopped. The history does not keep them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub routes: BTreeSet<RouteId>,
-    /// The receivers that have stopped asking for it. They still hear of its end. Since rules version 7.
+    /// The receivers that have stopped asking for it. They still hear of its end.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub heard_by: BTreeSet<String>,
 }
@@ -84,25 +84,25 @@ pub struct Episode {
 /// What has changed since the last record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IncidentRecord {
-    /// Problems that began, or became more urgent. Since rules version 7 also those that have another cause or affect other things now.
+    /// Problems that began, became more urgent, have another cause, or affect other things now.
     pub began: Vec<Incident>,
     /// The keys of the problems that are over, each with what the traffic does now.
     pub ended: Vec<(String, String)>,
     /// For each receiver of notifications, the newest record of which it was told.
     pub told: BTreeMap<String, LogIndex>,
-    /// The keys of the problems that a receiver has yet to hear of, although they are no newer than `told`. Since rules version 7.
+    /// The keys of the problems that a receiver has yet to hear of, although they are no newer than `told`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub owed: BTreeMap<String, BTreeSet<String>>,
-    /// When the problems in `ended` were over. Since rules version 7.
+    /// When the problems in `ended` were over.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ended_wall_ms: BTreeMap<String, UnixMs>,
-    /// What happened while nothing could be recorded. Since rules version 7.
+    /// What happened while nothing could be recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub past: Vec<Episode>,
-    /// When the traffic of which routes has flowed within the outage that ends. Since rules version 8.
+    /// When the traffic of which routes has flowed within the outage that ends.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flowed: Vec<(Period, BTreeSet<RouteId>)>,
-    /// When the traffic of each route has stopped that joins the outage, or has come back that leaves it. Since rules version 8.
+    /// When the traffic of each route has stopped that joins the outage, or has come back that leaves it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub changed_wall_ms: BTreeMap<RouteId, UnixMs>,
 }

@@ -31,7 +31,7 @@ pub enum Action {
         path: PathId,
         /// The new target.
         after: Target,
-        /// Identifies the route, whatever name a later policy gives it. Missing in intents from before rules version 2.
+        /// Identifies the route, whatever name a later policy gives it. The intents of 0.1.0 lack it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         key: Option<RouteKey>,
     },
@@ -107,15 +107,15 @@ pub enum Cause {
     DriftRepair,
     /// The cluster's own call failed or got no answer.
     Reissue,
-    /// The provider refuses the target of its path. Since rules version 2.
+    /// The provider refuses the target of its path.
     TargetRefused,
-    /// The address that its paths need is on another one of them. Since rules version 6.
+    /// The address that its paths need is on another one of them.
     WithAddress,
-    /// A move has not brought its traffic along in time. Since rules version 7 for an address, and since 8 for a route.
+    /// A move has not brought its traffic along in time.
     TakenBack,
-    /// Its line is worse than its limits, and another one is clearly better. Since rules version 7.
+    /// Its line is worse than its limits, and another one is clearly better.
     BadLine,
-    /// Its traffic has stopped, although its path is `Up`. Since rules version 8.
+    /// Its traffic has stopped, although its path is `Up`.
     Rescue,
     /// A gateway has been `Down` for too long.
     Remediate,

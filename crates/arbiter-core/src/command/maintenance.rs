@@ -34,7 +34,7 @@ impl fmt::Display for Notice {
     }
 }
 
-/// How a trial has ended. Since rules version 8.
+/// How a trial has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TrialResult {
@@ -57,7 +57,7 @@ pub struct DrillMove {
     pub flows_ms: Option<u64>,
     /// What the route's own probe has lost meanwhile.
     pub lost_probes: Option<u64>,
-    /// The result of its trial, if the move was kept. Since rules version 8.
+    /// The result of its trial, if the move was kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_verified: Option<bool>,
 }

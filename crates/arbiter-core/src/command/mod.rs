@@ -64,7 +64,7 @@ pub struct Stamp {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
-    /// Forms the cluster. It is its first command.
+    /// Forms the cluster with the first rules. Only stored logs have this.
     Form {
         /// A random id that no other cluster has.
         cluster_id: ClusterId,
@@ -77,9 +77,7 @@ pub enum Command {
         #[serde(default)]
         mode: Mode,
     },
-    /// The same, with later rules than the first. Since rules version 7.
-    ///
-    /// It is a command of its own, because an older node that joins later would ignore a new field, and then compute another state.
+    /// Forms the cluster. It is its first command.
     FormByRules {
         /// The newest that all founding members know.
         rules_version: u32,
@@ -87,7 +85,7 @@ pub enum Command {
         policy: Box<Policy>,
         members: Vec<(NodeId, Incarnation)>,
         mode: Mode,
-        /// The first access list. So a node that knows its cluster also knows the keys of all others. Since rules version 9.
+        /// The first access list. So a node that knows its cluster also knows the keys of all others.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         access: Option<Box<AccessList>>,
     },
@@ -96,19 +94,19 @@ pub enum Command {
         node: NodeId,
         /// The incarnation to accept; `None`: the next one that the node shows.
         incarnation: Option<Incarnation>,
-        /// Its new address. Since rules version 9.
+        /// Its new address.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         address: Option<String>,
         by: String,
     },
-    /// As `Readmit`, without an operator: the instance that held `disk` is terminated, and `instance` has its interface. Since rules version 7.
+    /// As `Readmit`, without an operator: the instance that held `disk` is terminated, and `instance` has its interface.
     InstanceReplaced { node: NodeId, disk: Incarnation, instance: InstanceId },
     /// A step of a membership change. Raft has its own membership entries: [`MemberStep`] shows the order.
     Member { node: NodeId, step: MemberStep, by: String },
     /// An operator asks for a leadership transfer. The entry only records the request, before the leader carries it
     /// out.
     HandOver { to: NodeId, by: String },
-    /// Changes who may connect. Since rules version 8.
+    /// Changes who may connect.
     Access { change: Box<AccessChange>, by: String },
     /// A node's disk asks to be admitted. It is accepted only if no disk is recorded for this node.
     Admit { node: NodeId, incarnation: Incarnation },
@@ -131,7 +129,7 @@ pub enum Command {
         /// All of older epochs.
         intents: Vec<IntentId>,
     },
-    /// The observed target becomes the assignment, without a call.
+    /// One [`Record::Adoption`]. Only stored logs have this.
     Adopt {
         stamp: Stamp,
         route: RouteId,
@@ -147,15 +145,15 @@ pub enum Command {
     },
     /// Closes the remediation slot.
     CloseSlot { stamp: Stamp, gateway: GatewayId, ending: RestartEnding, evidence: Box<Evidence> },
-    /// Records a planned change while the cluster observes, or drift that is only reported.
+    /// One [`Record::Note`]. Only stored logs have this.
     Note { stamp: Stamp, note: Note },
-    /// Bookkeeping in one entry, so that a slow disk stores it with one write. Since rules version 7.
+    /// Bookkeeping in one entry, so that a slow disk stores it with one write.
     Records {
         stamp: Stamp,
         /// Each is accepted or refused on its own.
         records: Vec<Record>,
     },
-    /// Records problems, and who was told of them. Since rules version 5.
+    /// Records problems, and who was told of them.
     Incidents { stamp: Stamp, record: Box<IncidentRecord> },
     /// Advances log time, so that time limits end.
     Tick { stamp: Stamp },
@@ -209,7 +207,7 @@ pub enum Operation {
         route: RouteId,
         /// The route's home path switches it home.
         path: PathId,
-        /// Empty if the operator gave none. Since rules version 6.
+        /// Empty if the operator gave none.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         reason: String,
     },
@@ -228,7 +226,7 @@ pub enum Operation {
         gateway: GatewayId,
         reason: String,
     },
-    /// Keep traffic off a gateway for a limited time. Since rules version 2.
+    /// Keep traffic off a gateway for a limited time.
     DrainFor {
         gateway: GatewayId,
         reason: String,
@@ -242,7 +240,7 @@ pub enum Operation {
     Pin {
         route: RouteId,
         path: PathId,
-        /// Empty if the operator gave none. Since rules version 6.
+        /// Empty if the operator gave none.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         reason: String,
     },
@@ -266,7 +264,7 @@ pub enum Operation {
     CancelRestart {
         gateway: GatewayId,
     },
-    /// Give a node the permission to go down, which one node has at a time. Its gateway counts as drained. Since rules version 7.
+    /// Give a node the permission to go down, which one node has at a time. Its gateway counts as drained.
     MayGo {
         node: NodeId,
         reason: String,
@@ -274,24 +272,24 @@ pub enum Operation {
         for_ms: u64,
         /// The node comes back on another instance, so the cluster must be ready to admit that.
         new_disk: bool,
-        /// The job that asks. If empty, the operator. Since rules version 8.
+        /// The job that asks. If empty, the operator.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         owner: String,
-        /// The node has been silent for a while, so it goes first. The leader sets this, since rules version 8.
+        /// The node has been silent for a while, so it goes first. The leader sets this.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_down: bool,
     },
-    /// Take that permission back. Since rules version 7.
+    /// Take that permission back.
     Back {
         node: NodeId,
         /// As in [`Self::MayGo`].
         #[serde(default, skip_serializing_if = "String::is_empty")]
         owner: String,
-        /// Whoever owns it. Since rules version 8.
+        /// Whoever owns it.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
     },
-    /// Move a route to each of its other paths and back. Since rules version 7.
+    /// Move a route to each of its other paths and back.
     Drill {
         route: RouteId,
     },
@@ -300,9 +298,9 @@ pub enum Operation {
         version: PolicyVersion,
         policy: Box<Policy>,
     },
-    /// A person's `ApplyPolicy`, which can be rolled back. Since rules version 8.
+    /// A person's `ApplyPolicy`, which can be rolled back.
     EditPolicy(Box<NewPolicy>),
-    /// The leader keeps the policy that is on trial, or rolls it back. Since rules version 8.
+    /// The leader keeps the policy that is on trial, or rolls it back.
     EndPolicyTrial {
         /// The version in force when it decided.
         judged: PolicyVersion,
@@ -343,7 +341,7 @@ pub enum RestartEnding {
     Failed,
     /// The instance is gone.
     Gone,
-    /// The provider refused the stop, or it was never sent, so nothing was stopped. Since rules version 2.
+    /// The provider refused the stop, or it was never sent, so nothing was stopped.
     NotStopped,
 }
 
@@ -376,19 +374,19 @@ pub enum Record {
         notice: Option<Notice>,
     },
     DrillStep(DrillStep),
-    /// The route stays where the entry `began` has put it. Since rules version 8.
+    /// The route stays where the entry `began` has put it.
     Trial {
         route: RouteId,
         began: LogIndex,
         is_verified: bool,
     },
-    /// The gateway of a path has ceased to forward the pings of another one, or that is over. Since rules version 8.
+    /// The gateway of a path has ceased to forward the pings of another one, or that is over. Only stored logs have this.
     Forwarding {
         path: PathId,
         /// `None`: nothing can tell any more.
         forwards: Option<bool>,
     },
-    /// Forwarded probes have reached more than before, or have left the policy. Since rules version 9.
+    /// Forwarded probes have reached more than before, or have left the policy.
     Baseline(BaselineChanges),
     /// The cluster claims its routes in a table.
     Claim {
@@ -411,6 +409,6 @@ pub enum Note {
     Advice { action: Action, cause: Cause, reasons: Vec<String> },
     /// The route was observed on another target than its assigned one.
     Drift { route: RouteId, seen: Option<Target> },
-    /// A gateway reports that it sends packets through another one. Since rules version 6.
+    /// A gateway reports that it sends packets through another one.
     Detour { gateway: GatewayId, through: String },
 }

@@ -210,8 +210,10 @@ fn a_drain_makes_no_detour_to_a_path_on_which_traffic_has_stopped() {
     let state = &case.cluster.state;
     let (target, at) = (state.policy.paths[1].target.clone(), state.log_now());
     for asked_again in [false, true] {
-        let failed =
-            crate::state::HoldDown { asked_again, ..crate::state::HoldDown::after(None, target.clone(), at) };
+        let failed = crate::state::HoldDown {
+            asked_again,
+            ..crate::state::HoldDown::new(crate::state::Reason::BlackHole, 1, target.clone(), at)
+        };
         case.cluster.state.hold_downs.insert(tunnel(2), failed);
         assert_eq!(case.detours(), []);
     }

@@ -198,19 +198,18 @@ fn a_detour_carries_only_its_destinations_and_only_through_a_tunnel_that_works()
     let (mut node, healthy) = Node::new();
     let cut = healthy.tunnel_down(1, 500);
     let own = node.cluster.state.policy.routes[0].destination().to_owned();
-    let mut with = |destinations: &[String], unnamed, evidence: &Evidence| {
+    let mut with = |destinations: &[String], evidence: &Evidence| {
         let through = destinations.iter().map(|it| (Destination::parse(it).unwrap(), "strongswan-2".into()));
-        let detour = Detour { through: through.collect(), unnamed, ..Detour::default() };
+        let detour = Detour { through: through.collect(), ..Detour::default() };
         node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
         node.sees(evidence)[0]
     };
 
     let others: Vec<String> = (0..9).map(|n| format!("10.{n}.0.0/16")).collect();
     let ten = [&others[..], &[own]].concat();
-    assert_eq!(with(&ten, 0, &cut), Impaired);
-    assert_eq!(with(&ten, 0, &cut.clone().tunnel_down(2, 500)), Stopped);
-    assert_eq!(with(&others, 0, &cut), Stopped);
-    assert_eq!(with(&others, 2, &cut), Unknown, "an earlier release does not name all");
+    assert_eq!(with(&ten, &cut), Impaired);
+    assert_eq!(with(&ten, &cut.clone().tunnel_down(2, 500)), Stopped);
+    assert_eq!(with(&others, &cut), Stopped);
 }
 
 #[test]

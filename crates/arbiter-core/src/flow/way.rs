@@ -75,9 +75,6 @@ impl<'a> Ways<'a> {
             Outbound::Unheard => return Traffic::blind(judged.say(id)),
             Outbound::Undecided => (Flow::Unknown, judged.say(id)),
             Outbound::Detour(detour) => return of_detour(detour, id, judged),
-            Outbound::UnnamedDetour(gateway, detours) => {
-                (Flow::Unknown, format!("{gateway} sends {}", detours.say().unwrap_or_default()))
-            }
             Outbound::AdvisoryProbeLost { probe, others_pass } => {
                 let flow = if others_pass { Flow::Impaired } else { Flow::Unknown };
                 (flow, format!("{id} is Up, but probe {probe} is Down"))

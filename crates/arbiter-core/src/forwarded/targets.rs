@@ -30,7 +30,7 @@ pub enum Uncovered {
 /// The source addresses that stand for a route's subnets.
 pub fn sources<'a>(policy: &'a Policy, route: &'a Route) -> impl Iterator<Item = Ipv4Addr> + 'a {
     let networks = policy.subnets_of(route).iter().filter_map(Destination::ipv4);
-    networks.map(|(network, _)| Ipv4Addr::from(u32::from(network) | SOURCE_OFFSET))
+    networks.map(|network| Ipv4Addr::from(network.addr().to_bits() | SOURCE_OFFSET))
 }
 
 /// Whether a probe goes to a host in the route's destination.

@@ -24,8 +24,8 @@ const STAGGER_MS: u64 = 150;
 /// before the voters' leases are over must start again.
 const AGE_ERROR_MS: u64 = 20;
 
-/// How long other nodes wait for a leader that still sends reports, but is silent in Raft. A released version is silent
-/// during a leadership transfer, and calls its successor one heartbeat after the lease. The report of a dead leader is
+/// How long other nodes wait for a leader that still sends reports, but is silent in Raft. It may be handing
+/// over its leadership. The report of a dead leader is
 /// stale long before this time is over.
 const HAND_OVER_MS: u64 = 1_000;
 

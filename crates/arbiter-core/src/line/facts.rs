@@ -22,7 +22,7 @@ pub struct LineQuality {
     /// Most of its answers take longer than `max_round_trip`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub slow: bool,
-    /// It has lost its probes in a few blips, and not one by one. Set since rules version 8.
+    /// It has lost its probes in a few blips, and not one by one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub blips: bool,
     /// How often it has turned bad without some good hours in between.

@@ -217,7 +217,7 @@ impl<'a> Chooser<'a> {
         let to = self.best(|it| match it.judgement.viability {
             viability if viability <= here.judgement.viability || viability == Viability::Opening => false,
             _ if self.is_known_to_be_worse(it, here) => false,
-            Viability::Failing => state.leaves_dead_gateways() && !planted(Bug::DeadIsNoWorse),
+            Viability::Failing => !planted(Bug::DeadIsNoWorse),
             Viability::Unsure if self.could_not_open(it, here) => false,
             Viability::Unsure => {
                 let because = verdict::undecided(&state.policy, evidence, it.path);
@@ -283,7 +283,6 @@ impl<'a> Chooser<'a> {
     /// A route fails over from a path that loses probes to one that loses less.
     fn leave_fault(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let fault = here.fault?;
-        let cause = self.situation.state.cause_for(fault)?;
         let is_better = |to: &Candidate<'a>| {
             (to.judgement.verdict == Verdict::Up || self.is_last_resort(to, fault))
                 && !to.judgement.assessed.is_pending()
@@ -306,7 +305,7 @@ impl<'a> Chooser<'a> {
             return None;
         };
         let reasons = std::iter::once(fault.to_string()).chain(says(to)).collect();
-        Some(Choice::Move { to: to.path.id.clone(), cause, reasons })
+        Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Failover, reasons })
     }
 
     /// A route that loses everything takes a path whose node is only silent, as it does when its own is `Down`.
@@ -570,7 +569,7 @@ impl<'a> Chooser<'a> {
     }
 
     fn wait_ms(&self, to: &Candidate<'a>) -> u64 {
-        self.situation.state.failback_wait_ms(&self.route.id, &to.path.id, self.situation.now)
+        self.situation.state.failback_wait_ms(&to.path.id, self.situation.now)
     }
 
     /// For how long a path has been `Up` again. After a failover its gateway holds the BFD session down, which then says nothing. On a long
@@ -592,8 +591,7 @@ impl<'a> Chooser<'a> {
     /// apart from its return traffic.
     fn waits_in_vain(&self, to: &Candidate<'a>) -> bool {
         let state = self.situation.state;
-        state.has_trials()
-            && self.failed_over()
+        self.failed_over()
             && self.plan.kept_homes.contains(&to.path.id)
             && return_path::shares_way_back(&state.policy, self.route)
             && return_path::can_tell(&state.policy, &to.path.id).is_ok()
@@ -690,7 +688,7 @@ pub(super) fn may_use(
             .and_then(|id| plan.gateways.get(id))
             .is_some_and(|it| it.verdict == Verdict::Up);
         let is_last = state.policy.moves_with(route).is_some() || !any_open(Plan::can_take);
-        if !(state.leaves_dead_gateways() && is_up && is_last) {
+        if !(is_up && is_last) {
             return Err(format!("the gateway of {} is being stopped and started", to.id));
         }
     }

@@ -158,7 +158,7 @@ impl<'a> Case<'a> {
             Action::SetRoute { route, path, .. } if *route == self.route.id => Some(path.clone()),
             _ => None,
         };
-        let resource = state.resource_of(self.route);
+        let resource = self.route.resource();
         let under_way = || state.unsettled_on(&resource).next();
         let planned =
             self.plan.actions.iter().enumerate().find_map(|(before, it)| Some((before, to(&it.action)?)));
@@ -294,7 +294,7 @@ impl<'a> Case<'a> {
         {
             return Some(format!("it stays on {on}: the last time, its traffic has not flowed on {home}"));
         }
-        let wait_ms = state.failback_wait_ms(&self.route.id, home, now);
+        let wait_ms = state.failback_wait_ms(home, now);
         let (_, for_ms) = self.judged(home);
         if !self.plan.can_take(home) {
             return Some(format!("it returns to {home} when that has been Up for {}", HumanMs(wait_ms)));

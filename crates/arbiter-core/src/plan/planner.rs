@@ -22,7 +22,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     for path in &policy.paths {
         let own = verdict::path(policy, situation.evidence, path);
         let of_kernel = verdict::dropped_by_kernel(policy, situation.evidence, path)
-            .filter(|it| it.viability < own.viability && situation.state.shares_forwarding_probes());
+            .filter(|it| it.viability < own.viability);
         let revoked = verdict::revoked(situation.state, path);
         plan.paths.insert(path.id.clone(), revoked.or(of_kernel).unwrap_or(own));
     }

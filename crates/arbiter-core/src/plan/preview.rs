@@ -79,7 +79,7 @@ pub fn objection(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) ->
 pub fn completed(situation: &Situation<'_>, mut command: Command) -> Command {
     let Situation { state, evidence, .. } = *situation;
     if let Command::Operator { operation: Operation::MayGo { node, is_down, .. }, .. } = &mut command {
-        *is_down = state.has_owned_permissions() && verdict::is_down(&state.policy, evidence, *node);
+        *is_down = verdict::is_down(&state.policy, evidence, *node);
     }
     command
 }
@@ -98,6 +98,7 @@ pub fn preview(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> P
     let (quiet, start_to_come) = (state.is_quiet(), state.start_to_come().cloned());
     let still = Situation { state: &state, ..*situation }.blocker(Act::Move);
     let held = still.filter(|_| situation.blocker(Act::Move).is_some());
+    let mut tried_again = released(situation, &state);
     let before = Simulation::of(situation, at, situation.state.clone());
     let after = Simulation::of(situation, at, state);
     let without = |steps: &[Step], others: &[Step]| -> Vec<Step> {
@@ -122,9 +123,15 @@ pub fn preview(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> P
     let mut asymmetric = after.asymmetric;
     asymmetric.retain(|new| before.asymmetric.binary_search(new).is_err());
 
-    let tried_again =
-        follows.iter().filter_map(|step| black_hole_of(situation.state, &step.action)).collect();
+    tried_again.extend(follows.iter().filter_map(|step| black_hole_of(situation.state, &step.action)));
     Preview { answer, follows, prevents, routes, quiet, start_to_come, held, asymmetric, tried_again }
+}
+
+/// The paths whose hold-down has ended in `after`. The move to such a path can still be some seconds away.
+fn released(situation: &Situation<'_>, after: &ClusterState) -> BTreeSet<PathId> {
+    let Situation { state: before, now, .. } = *situation;
+    let paths = after.policy.paths.iter().map(|path| &path.id);
+    paths.filter(|path| before.is_held_down(path, now) && !after.is_held_down(path, now)).cloned().collect()
 }
 
 /// The path to which this action moves a route, if its last trial has failed.
@@ -222,9 +229,8 @@ impl Sketch {
             cause: step.cause,
             reasons: step.reasons.clone(),
         };
-        let recorded = self.evidence.to_record(&self.state, situation.now);
         let evidence =
-            check::evidence_for(&self.state, &recorded, actions.iter().map(|planned| &planned.action));
+            check::evidence_for(&self.state, &self.evidence, actions.iter().map(|planned| &planned.action));
         let policy_version = self.state.policy_version;
         let intents = steps.iter().map(intent).collect();
         let batch = IntentBatch { stamp, policy_version, evidence, intents };

@@ -128,7 +128,7 @@ fn blocker(
     if facts.state != InstanceState::Running {
         return Some(format!("EC2 reports its instance as {}", facts.state_and_reason()));
     }
-    if let Some(why) = unfit(facts).or_else(|| still_boots(state, facts)) {
+    if let Some(why) = unfit(facts).or_else(|| still_boots(facts)) {
         return Some(why);
     }
     if verdict::can_be_seen(policy, situation.evidence, gateway) {
@@ -195,7 +195,7 @@ fn carry_on(situation: &Situation<'_>, slot: &RestartLock, plan: &mut Plan) {
         return;
     }
     let Some((end, ended)) = slot.stop_end else { return };
-    if end == StopEnd::DidNotHappen && slot.start.is_none() && !state.only_a_start_unlocks() {
+    if end == StopEnd::DidNotHappen && slot.start.is_none() && !planted(Bug::RefusedStopHolds) {
         if unanswered_grace_ms(situation, slot) == 0 {
             plan.close = Some((slot.gateway.clone(), RestartEnding::NotStopped));
         }
@@ -286,7 +286,7 @@ fn await_stop(
     let up = plan.gateways.get(&gateway.id).is_some_and(|judgement| judgement.verdict == Verdict::Up);
     // The gateway is healthy, so no start is needed, which the role may not permit.
     let enough = runs && up && over && unanswered_grace_ms(situation, slot) == 0;
-    if enough && !situation.state.only_a_start_unlocks() {
+    if enough && !planted(Bug::RefusedStopHolds) {
         plan.close = closes_as_healthy(situation, slot, facts);
         return;
     }

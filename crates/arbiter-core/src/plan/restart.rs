@@ -87,7 +87,7 @@ fn readiness(
     if let Some(why) = blocker {
         return Readiness::Blocked(why);
     }
-    if let Some(why) = still_boots(state, facts) {
+    if let Some(why) = still_boots(facts) {
         return Readiness::Waits(why);
     }
     let of_routes = routes(situation, gateway, asked, plan);
@@ -188,7 +188,7 @@ impl Case<'_> {
                 self.others()
             )));
         }
-        if let Some((intent, _)) = state.unsettled_on(&state.resource_of(self.route)).next() {
+        if let Some((intent, _)) = state.unsettled_on(&self.route.resource()).next() {
             return Some(Readiness::Waits(format!("route {id}: intent {intent} is unsettled")));
         }
         if self.here.iter().any(|path| assigned == Some(&path.id)) {

@@ -183,7 +183,7 @@ impl Case<'_, '_> {
     }
 
     fn is_busy(&self) -> bool {
-        let resource = self.situation.state.resource_of(self.route);
+        let resource = self.route.resource();
         self.situation.in_flight.contains(&resource)
             || self.situation.state.unsettled_on(&resource).next().is_some()
     }
@@ -266,9 +266,9 @@ impl Case<'_, '_> {
         let must_leave =
             assignment.tries.on_trial || self.plan.viability(&assignment.path) == Viability::Dead;
         let fails = matches!(cause, Cause::Failover | Cause::UnknownGrace);
-        let leaves = fails && state.fails_over_while_frozen();
-        leaves
-            && (self.plan.paths.get(to).is_some_and(is_steady) || state.leaves_dead_gateways() && must_leave)
+        fails
+            && !planted(Bug::FrozenOnDeadPath)
+            && (must_leave || self.plan.paths.get(to).is_some_and(is_steady))
     }
 
     /// Alarms of a route that stays.
@@ -372,7 +372,7 @@ impl Case<'_, '_> {
     fn plan_move(&mut self, to: &PathId, cause: Cause, reasons: Vec<String>) {
         let state = self.situation.state;
         let Some(path) = state.policy.path(to) else { return };
-        let resource = state.resource_of(self.route);
+        let resource = self.route.resource();
         self.say_it_is_held();
         // While the cluster is paused or new, nothing is planned. In observe mode, a planned action becomes advice.
         if let Some(refusal) =
@@ -403,7 +403,7 @@ impl Case<'_, '_> {
             before: self.facts.and_then(|facts| facts.target.clone()),
             path: path.id.clone(),
             after: path.target.clone(),
-            key: state.key_for(self.route),
+            key: Some(self.route.key()),
         };
         let waits = state.unsettled_on(&resource).find(|(id, doubt)| {
             let waits =

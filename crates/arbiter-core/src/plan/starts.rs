@@ -37,8 +37,7 @@ fn was_started_lately(situation: &Situation<'_>, gateway: &Gateway) -> bool {
 /// Whether an instance may be started that the cluster has not stopped.
 fn may_start(situation: &Situation<'_>, gateway: &Gateway) -> bool {
     let state = situation.state;
-    state.starts_without_own_stop()
-        && state.policy.remediation.enabled
+    state.policy.remediation.enabled
         && gateway.remediate
         && !state.is_worked_on(&gateway.id)
         && state.halted(situation.now).is_none()

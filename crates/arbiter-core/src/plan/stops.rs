@@ -7,7 +7,6 @@ use crate::ids::{NodeId, RouteId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Route};
-use crate::state::ClusterState;
 use crate::time::HumanMs;
 use crate::verdict;
 
@@ -42,8 +41,7 @@ pub(super) fn no_other_gateway(situation: &Situation<'_>, gateway: &Gateway) -> 
     let failed_with_it = |node: &&crate::policy::NodePolicy| {
         let same = node.zone == gateway.zone && node.id != gateway.node;
         let silent_ms = silent_ms(node.id).filter(|_| same);
-        silent_ms
-            .is_some_and(|ms| !situation.state.compares_silences() || zone_may_have_failed(ms, gateway_ms))
+        silent_ms.is_some_and(|ms| zone_may_have_failed(ms, gateway_ms))
     };
     let node = policy.nodes.iter().find(failed_with_it)?;
     Some(format!("{} in the same zone is silent too: the whole zone may have failed", node.name))
@@ -64,7 +62,7 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
     let others = evidence.voters.iter().copied().filter(|voter| *voter != gateway.node);
     let (working, missing): (Vec<NodeId>, Vec<NodeId>) = others.partition(helps);
     let enough = working.len() >= majority_of(evidence.voters.len()) || planted(Bug::MajoritySpent);
-    if !state.spares_majority() || enough {
+    if enough {
         return None;
     }
     let names: Vec<_> = missing.into_iter().map(|voter| state.policy.node_name(voter)).collect();
@@ -90,7 +88,7 @@ pub(super) fn serves_other_owner(situation: &Situation<'_>, machine: &Gateway) -
 /// its first wait, and then gives up for a while.
 pub(super) fn contested(situation: &Situation<'_>, gateway: &Gateway, down_ms: u64) -> Option<String> {
     let state = situation.state;
-    if !state.spares_contested() {
+    if planted(Bug::ContestedStopped) {
         return None;
     }
 
@@ -128,8 +126,8 @@ fn diverted_for_ms(situation: &Situation<'_>, route: &Route, gateway: &Gateway) 
 }
 
 /// Why a gateway that EC2 has started gets more time.
-pub(super) fn still_boots(state: &ClusterState, facts: &InstanceFacts) -> Option<String> {
-    state.waits_for_boot(facts).then(|| "it still boots: EC2's status checks have not ended".to_owned())
+pub(super) fn still_boots(facts: &InstanceFacts) -> Option<String> {
+    facts.initializing.then(|| "it still boots: EC2's status checks have not ended".to_owned())
 }
 
 /// Why this instance could not be stopped and started, or would not work afterwards.

@@ -23,12 +23,8 @@ const PATIENCE_MS: u64 = 20_000;
 pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     let state = situation.state;
     let judge = Judge::new(situation, plan);
-    let mut trials = Trials::default();
-    if state.has_trials() {
-        trials.results = state.forwarding_records(&plan.paths);
-        trials.are_waiting = is_waiting(&judge);
-        decide_all(&judge, &mut trials);
-    }
+    let mut trials = Trials { are_waiting: is_waiting(&judge), ..Trials::default() };
+    decide_all(&judge, &mut trials);
     state.policy.addresses().for_each(|(address, _)| decide_try(&judge, address, &mut trials));
 
     let changes = state.baseline.changes(&state.policy, situation.evidence);

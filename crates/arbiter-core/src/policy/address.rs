@@ -8,7 +8,7 @@ use crate::numbers;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 
-/// What an address has beyond the fields of a route. Since rules version 6.
+/// What an address has beyond the fields of a route.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Address {
     /// For each path, the private address with which an Elastic IP is associated. Empty for the primary ones.

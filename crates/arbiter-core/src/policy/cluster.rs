@@ -22,7 +22,7 @@ pub struct Policy {
     /// Raft's membership, and not the policy, says which of them vote.
     pub nodes: Vec<NodePolicy>,
     pub gateways: Vec<Gateway>,
-    /// The witnesses that the cluster may stop and start. Since rules version 9.
+    /// The witnesses that the cluster may stop and start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restartable_witnesses: Vec<Gateway>,
     pub paths: Vec<Path>,
@@ -38,18 +38,16 @@ pub struct Policy {
     /// How kernel routes are written; `None` if routes are in EC2.
     #[serde(default)]
     pub linux: Option<Linux>,
-    /// Who is told of problems. Since rules version 5.
+    /// Who is told of problems.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub receivers: Vec<Receiver>,
     #[serde(default, skip_serializing_if = "Replacements::is_default")]
     pub replacements: Replacements,
-    /// A route returns to a path that it prefers only when an operator moves it. Since rules version 8.
+    /// A route returns to a path that it prefers only when an operator moves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub manual_failback: bool,
-    /// Since rules version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bgp: Option<Bgp>,
-    /// Since rules version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forwarded_probes: Option<ForwardedProbes>,
 }

@@ -11,7 +11,7 @@
 use super::{Address, Timing};
 
 /// So an address whose probes never answer again is moved twice a day.
-pub(crate) const HOLD_MAX_MS: u64 = 86_400_000;
+const HOLD_MAX_MS: u64 = 86_400_000;
 
 fn doubled(first_ms: u64, failures: u32, longest_ms: u64) -> u64 {
     first_ms.saturating_mul(1 << failures.saturating_sub(1).min(32)).min(longest_ms)
@@ -43,10 +43,5 @@ impl Timing {
     /// `lost_ms`: for how long the probe had been lost at that move.
     pub(crate) fn dead_host_wait_ms(&self, lost_ms: u64) -> u64 {
         self.failback_max_ms.saturating_mul(3).max(lost_ms).min(HOLD_MAX_MS)
-    }
-
-    /// What rules version 8 waits between two rescues.
-    pub(crate) fn rescue_wait_ms(&self, failures: u32) -> u64 {
-        doubled(self.failback_after_ms, failures, HOLD_MAX_MS)
     }
 }

@@ -29,7 +29,6 @@ pub use bgp::Bgp;
 pub use choice::Choice;
 pub use cluster::Policy;
 pub use forwarded::ForwardedProbes;
-pub(crate) use hold_times::HOLD_MAX_MS;
 pub use number::{Least, Number, Plain, outside};
 pub use probe::{Probe, ProbeKind, ProbeRole, Subject};
 pub use receiver::{Receiver, ReceiverKind};

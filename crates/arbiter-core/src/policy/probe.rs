@@ -33,7 +33,7 @@ pub enum ProbeKind {
     Forwarding,
     /// A BFD session with the target.
     Bfd,
-    /// A BGP session with the target, as BIRD on the observer's own host shows it. Since rules version 8.
+    /// A BGP session with the target, as BIRD on the observer's own host shows it.
     Bgp { peer_asn: Option<u32> },
 }
 
@@ -62,7 +62,7 @@ impl ProbeKind {
 pub enum Subject {
     Gateway(GatewayId),
     Path(PathId),
-    /// The whole way of a route, there and back. It decides trials. Since rules version 7.
+    /// The whole way of a route, there and back. It decides trials.
     Route(RouteId),
 }
 
@@ -83,7 +83,7 @@ pub struct Probe {
     pub subject: Subject,
     pub observers: Vec<NodeId>,
     pub target: IpAddr,
-    /// An answer of any of them counts as one of the target. Since rules version 7.
+    /// An answer of any of them counts as one of the target.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_targets: Vec<IpAddr>,
     pub kind: ProbeKind,

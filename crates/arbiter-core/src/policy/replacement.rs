@@ -4,7 +4,6 @@ use crate::ids::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Since rules version 7.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replacements {
     /// Whether the cluster admits the disk of a new instance by itself.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// An IAM role that the nodes assume. Since rules version 6.
+/// An IAM role that the nodes assume.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Role {
     pub arn: String,

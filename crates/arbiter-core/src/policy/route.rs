@@ -5,7 +5,8 @@ use super::resource::Resource;
 use super::role::Role;
 use crate::choice;
 use crate::destination::Destination;
-use crate::ids::{NodeId, PathId, RouteId, RouteKey};
+use crate::ids::{NodeId, PathId, ResourceId, RouteId, RouteKey};
+use crate::planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 
@@ -56,6 +57,15 @@ impl Default for Route {
 }
 
 impl Route {
+    /// What a call on this route changes.
+    pub fn resource(&self) -> ResourceId {
+        if planted(Bug::KnownByName) {
+            ResourceId::NamedRoute(self.id.clone())
+        } else {
+            ResourceId::Route(self.key())
+        }
+    }
+
     /// The default importance.
     pub const IMPORTANCE: u32 = 100;
 

@@ -6,7 +6,7 @@ use crate::ids::RouteId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// One route for each table that a filter selects. Since rules version 6.
+/// One route for each table that a filter selects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Selection {
     /// What the routes have in common. Its table is empty.

@@ -64,7 +64,7 @@ pub enum Target {
     /// The next hop of a kernel route.
     NextHop { via: IpAddr, dev: Option<String> },
     /// Any other target, by its id. A path can have a NAT gateway (`nat-…`), a VPC peering connection (`pcx-…`) or a
-    /// Gateway Load Balancer endpoint (`vpce-…`). They have no variants of their own, because older nodes could not read
+    /// Gateway Load Balancer endpoint (`vpce-…`). They have no variants of their own, because released programs could not read
     /// them in the log.
     Other(String),
 }
@@ -109,7 +109,6 @@ pub struct Path {
     pub observers: Vec<NodeId>,
     #[serde(default)]
     pub follows: Option<PathId>,
-    /// Since rules version 7.
     #[serde(default, skip_serializing_if = "LineLimits::is_default")]
     pub limits: LineLimits,
 }

@@ -157,7 +157,7 @@ pub struct Report {
     pub stalled_ms: Option<u64>,
     /// The highest version of the rules of `apply` that the sender's program knows.
     pub rules_supported: u32,
-    /// The version of the sender's program, for people. Empty if it is older than this field.
+    /// The version of the sender's program, for people.
     #[serde(default)]
     pub version: String,
     /// Whether the policy in the sender's file differs from the one that it has applied. Only for alarms.
@@ -165,7 +165,7 @@ pub struct Report {
     /// The newest log entry that the sender has applied.
     #[serde(default)]
     pub applied: LogIndex,
-    /// The last entry of the sender's log. An older program does not send it, and then it counts as empty.
+    /// The last entry of the sender's log.
     #[serde(default)]
     pub last_log: LogEnd,
     /// Whether the cluster has not admitted the sender's disk. Then the sender can't vote.
@@ -212,8 +212,6 @@ const NAMED_MAX: usize = 3;
 pub struct Detour {
     /// Empty if all packets leave through its own tunnels.
     pub through: Detours,
-    /// So many more destinations have a detour. Only a node of an earlier release leaves any out.
-    pub unnamed: usize,
     /// Why it could not send them through another gateway. `None` if it could, or if it is not meant to.
     pub problem: Option<String>,
     /// The detours of other gateways through this one would lose their packets, or get another source address.
@@ -232,7 +230,7 @@ impl Detour {
         let mut parts: Vec<_> =
             named.map(|(destination, gateway)| format!("{destination} through {gateway}")).collect();
 
-        let more = (self.through.len() - parts.len()).saturating_add(self.unnamed);
+        let more = self.through.len() - parts.len();
         parts.extend((more > 0).then(|| format!("and {more} more")));
         (!parts.is_empty()).then(|| parts.join(", "))
     }

@@ -9,7 +9,7 @@ use crate::time::UnixMs;
 use std::sync::Arc;
 
 impl ClusterState {
-    /// Whether the change would put a node's file in the place of the log's list. No leader proposes that, whatever the rules are.
+    /// Whether the change would put a node's file in the place of the log's list.
     pub fn is_overruled_by(&self, change: &AccessChange) -> bool {
         matches!(change, AccessChange::Restore(_))
             && !self.access.is_unused()
@@ -23,7 +23,7 @@ impl ClusterState {
         change: &AccessChange,
         by: &str,
     ) -> Result<Applied, Refusal> {
-        if self.has_member_records() && self.is_overruled_by(change) {
+        if self.is_overruled_by(change) {
             return Ok(Applied::Repeated);
         }
 
@@ -33,12 +33,10 @@ impl ClusterState {
         let Some(event) = changed else { return Ok(Applied::Repeated) };
 
         match event {
-            AccessEvent::Joined(Grantee::Node(node)) if self.has_member_records() => {
+            AccessEvent::Joined(Grantee::Node(node)) => {
                 self.make_way(node)?;
                 list.distrust_earlier_hosts(node, wall_ms);
-                if self.ends_all_trust() {
-                    self.forget_instance(node);
-                }
+                self.forget_instance(node);
             }
             AccessEvent::NodeRevoked { node } => self.revoke_member(node),
             _ => {}
@@ -50,10 +48,9 @@ impl ClusterState {
     }
 
     fn revoke_member(&mut self, node: NodeId) {
-        let is_recorded = self.ends_all_trust();
         // A removed node has only its key to lose.
         let Ok(member) = self.make_way(node) else { return };
-        member.is_revoked = is_recorded;
+        member.is_revoked = true;
         if member.place == Membership::In {
             member.place = Membership::Vacant;
         }

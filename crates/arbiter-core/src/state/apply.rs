@@ -5,8 +5,12 @@ use crate::command::{Applied, Command, EntryId, Mode, Proposal, Refusal, Stamp};
 use crate::ids::{ClusterId, Incarnation, LogIndex, NodeId};
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
+use crate::stored;
 use crate::time::UnixMs;
 use std::sync::Arc;
+
+/// The version of the rules in this directory. It is raised when a change would make a released program compute another state.
+pub const RULES_VERSION: u32 = 10;
 
 type Answer = Result<Applied, Refusal>;
 
@@ -14,10 +18,14 @@ impl ClusterState {
     /// Applies one committed entry.
     pub fn apply(&mut self, at: EntryId, proposal: &Proposal) -> Applied {
         self.applied = at;
-        let applied = self.dispatch(at, proposal).unwrap_or_else(Applied::Refused);
+        let answer = if self.rules_version < RULES_VERSION {
+            stored::apply(self, at, proposal)
+        } else {
+            self.dispatch(at, proposal)
+        };
 
         self.give_up_claims_while_observing();
-        applied
+        answer.unwrap_or_else(Applied::Refused)
     }
 
     /// Notes an entry without a command, which is one of Raft's own.
@@ -25,7 +33,7 @@ impl ClusterState {
         self.applied = at;
     }
 
-    fn dispatch(&mut self, at: EntryId, proposal: &Proposal) -> Answer {
+    pub(crate) fn dispatch(&mut self, at: EntryId, proposal: &Proposal) -> Answer {
         let wall_ms = proposal.wall_ms;
         match &proposal.command {
             Command::Form { cluster_id, policy, members, mode } => {
@@ -56,7 +64,7 @@ impl ClusterState {
             Command::BeginEpoch { node } => self.begin_epoch(at, wall_ms, *node),
             Command::Intents(batch) => {
                 self.advance(at, wall_ms, batch.stamp)?;
-                self.apply_intents(at, wall_ms, batch)
+                self.apply_intents(at, wall_ms, batch, Self::is_justified)
             }
             Command::Outcomes { stamp, outcomes } => {
                 self.advance(at, wall_ms, *stamp)?;
@@ -154,7 +162,7 @@ impl ClusterState {
     }
 
     /// Checks that the entry is from the current leader, advances log time, and ends what has reached its time limit.
-    fn advance(&mut self, at: EntryId, wall_ms: UnixMs, stamp: Stamp) -> Result<(), Refusal> {
+    pub(crate) fn advance(&mut self, at: EntryId, wall_ms: UnixMs, stamp: Stamp) -> Result<(), Refusal> {
         let current = stamp.epoch == self.tenure.epoch || planted(Bug::StaleEpochAccepted);
         if !current || self.tenure.epoch.0 == 0 {
             return Err(Refusal::StaleEpoch { named: stamp.epoch, current: self.tenure.epoch });
@@ -188,7 +196,7 @@ impl ClusterState {
                 self.rules_version
             )));
         }
-        self.follow_rules(at, version);
+        self.rules_version = version;
         self.remember(at, wall_ms, Event::RulesRaised { version });
         Ok(Applied::Accepted)
     }

@@ -32,7 +32,7 @@ pub struct Assignment {
     pub epoch: Epoch,
     /// The log times of the moves within the freeze window, newest last.
     pub moves: VecDeque<LogMs>,
-    /// The recent failovers, for people. Before rules version 9, they decide the wait for a failback.
+    /// The recent failovers.
     pub flaps: u32,
     /// When the last failover was counted or forgotten.
     pub flapped: LogMs,
@@ -46,10 +46,7 @@ pub struct Assignment {
     /// The trial of its last move, or the one that this move has reversed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Trial>,
-    /// The last rescue, if it has not helped. Only rules version 8 sets this.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub vain_rescue: Option<HoldDown>,
-    /// What its forwarded probes lost on each other path when it last left that. Since rules version 9.
+    /// What its forwarded probes lost on each other path when it last left that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub losses: BTreeMap<PathId, Loss>,
 }
@@ -134,7 +131,7 @@ pub struct OwnIntent {
     pub at: LogMs,
     /// `None` while it is unsettled, or if a newer epoch settled it.
     pub outcome: Option<Outcome>,
-    /// The node that made the call. Set since rules version 7.
+    /// The node that made the call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<NodeId>,
 }
@@ -152,18 +149,14 @@ pub struct Tries {
     pub unproved_since: Option<LogMs>,
     /// The last move was a try, and it has not succeeded yet. The next move is its move back.
     pub on_trial: bool,
-    /// A planned move that was no trial, and had to be rolled back. Only rules before version 9 set this.
+    /// A planned move that was no trial, and had to be rolled back. Only [`crate::stored`] uses this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<HoldDown>,
 }
 
 impl Tries {
     fn is_empty(&self) -> bool {
         *self == Self::default()
-    }
-
-    /// The planned move to this target that has failed, if the last one did.
-    pub fn failed_on(&self, target: &Target) -> Option<&HoldDown> {
-        self.failed.as_ref().filter(|failed| failed.target == *target)
     }
 }
 

@@ -16,6 +16,7 @@ use crate::ids::{
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Timing};
 use crate::shared;
+use crate::stored::LAST_RELEASED_RULES;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -94,7 +95,7 @@ pub struct ClusterState {
     /// What is remembered of the failures of each path.
     #[serde(default, rename = "distrusted", skip_serializing_if = "BTreeMap::is_empty")]
     pub hold_downs: BTreeMap<PathId, HoldDown>,
-    /// The paths that lose the pings of another gateway. Only rules version 8 sets this.
+    /// The paths that lose the pings of another gateway. Only [`crate::stored`] uses this.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_forwarded: BTreeSet<PathId>,
     /// What the forwarded probes have ever reached.
@@ -138,6 +139,11 @@ pub struct Unsettled {
 }
 
 impl ClusterState {
+    /// Whether the log may have entries that the last release can't read. That is so as soon as all nodes are upgraded.
+    pub const fn takes_new_entries(&self) -> bool {
+        self.rules_version > LAST_RELEASED_RULES
+    }
+
     /// Log time. It advances only through entries.
     pub const fn log_now(&self) -> LogMs {
         LogMs(self.tenure.began.0.saturating_add(self.tenure.elapsed_ms))
@@ -191,7 +197,7 @@ impl ClusterState {
 
     /// The end of the freeze, if it applies to a move by this rule. Moves that operators ask for are never frozen.
     pub fn frozen_for(&self, cause: Cause, route: &RouteId, now: LogMs) -> Option<LogMs> {
-        self.frozen_until(route, now).filter(|_| self.freezes(cause))
+        self.frozen_until(route, now).filter(|_| cause.can_be_frozen())
     }
 
     /// The failovers of a route that are still remembered at `now`.
@@ -267,9 +273,9 @@ impl ClusterState {
         self.slot.as_ref().map(|slot| &slot.gateway)
     }
 
-    pub(super) fn remember(&mut self, at: EntryId, wall_ms: UnixMs, event: Event) {
+    pub(crate) fn remember(&mut self, at: EntryId, wall_ms: UnixMs, event: Event) {
         let entry = Entry { index: at.index, epoch: self.tenure.epoch, at: self.log_now(), wall_ms, event };
-        history::push(&mut self.history, entry, self.rules_version);
+        history::push(&mut self.history, entry);
     }
 
     pub(super) const fn epoch_of(index: LogIndex) -> Epoch {

@@ -1,4 +1,4 @@
-//! The steps of a drill. They are in the log, so the route comes back whatever happens to the client or the leader. Since rules version 7.
+//! The steps of a drill. They are in the log, so the route comes back whatever happens to the client or the leader.
 
 use super::{ClusterState, Drill, Event};
 use crate::command::{Applied, Cause, DrillStep, EntryId, Intent, Operation, Refusal};
@@ -90,7 +90,7 @@ impl ClusterState {
     /// Called when a route has left `from`.
     pub(super) fn note_failure_in_drill(&mut self, route: &RouteId, from: &PathId, intent: &Intent) {
         let cause = intent.cause;
-        let finding = intent.reasons.first().filter(|_| cause == Cause::TakenBack && self.has_trials());
+        let finding = intent.reasons.first().filter(|_| cause == Cause::TakenBack);
         let finding = finding.map(|reason| format!(": {reason}")).unwrap_or_default();
 
         let is_its_path = |drill: &&mut Drill| drill.route == *route && drill.wants() == Some(from);

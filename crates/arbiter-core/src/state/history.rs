@@ -5,7 +5,6 @@ use crate::access::AccessEvent;
 use crate::command::{
     Action, Cause, Incident, MemberStep, Mode, Notice, Operation, Outcome, Refusal, RestartEnding,
 };
-use crate::compat::history::{merges_attempts, spares_rare_events};
 use crate::evidence::Evidence;
 use crate::follow::Preference;
 use crate::ids::{
@@ -156,12 +155,11 @@ pub enum Event {
         by: String,
         version: PolicyVersion,
     },
-    /// Since rules version 8.
     AccessChanged {
         by: String,
         change: AccessEvent,
     },
-    /// This version has failed its trial. Since rules version 8.
+    /// This version has failed its trial.
     PolicyRolledBack {
         version: PolicyVersion,
         why: String,
@@ -174,7 +172,6 @@ pub enum Event {
         gateway: GatewayId,
         reason: String,
     },
-    /// Since rules version 2.
     DrainExpired {
         gateway: GatewayId,
         reason: String,
@@ -189,28 +186,27 @@ pub enum Event {
         by: String,
         node: NodeId,
     },
-    /// The cluster did so itself, because a new instance has taken the place of a terminated one. Since rules version 7.
+    /// The cluster did so itself, because a new instance has taken the place of a terminated one.
     InstanceReplaced {
         node: NodeId,
         old: InstanceId,
         new: InstanceId,
     },
-    /// AWS has announced the end of a node's instance, or no longer does. Since rules version 7.
+    /// AWS has announced the end of a node's instance, or no longer does.
     EndAnnounced {
         node: NodeId,
         notice: Option<Notice>,
     },
-    /// Nobody has given a node's permission to go back in time. Since rules version 7.
+    /// Nobody has given a node's permission to go back in time.
     LeaveExpired {
         node: NodeId,
         reason: String,
     },
-    /// Since rules version 7.
     DrillEnded {
         route: RouteId,
         failure: Option<String>,
     },
-    /// A trial has ended, and its route stays. Since rules version 8.
+    /// A trial has ended, and its route stays.
     MoveKept {
         route: RouteId,
         path: PathId,
@@ -235,11 +231,11 @@ pub enum Event {
     RulesRaised {
         version: u32,
     },
-    /// A problem has lasted for some seconds, or became more urgent. Since rules version 5.
+    /// A problem has lasted for some seconds, or became more urgent.
     ProblemBegan {
         incident: Box<Incident>,
     },
-    /// A recorded problem is over. Since rules version 5.
+    /// A recorded problem is over.
     ProblemEnded {
         /// As it was recorded last.
         incident: Box<Incident>,
@@ -413,17 +409,16 @@ pub fn complete_since(history: &VecDeque<Arc<Entry>>) -> LogIndex {
 }
 
 /// Adds an event, and removes what exceeds the limits.
-pub(super) fn push(history: &mut VecDeque<Arc<Entry>>, mut entry: Entry, rules_version: u32) {
+pub(super) fn push(history: &mut VecDeque<Arc<Entry>>, mut entry: Entry) {
     if counted(history, &entry.event) {
         return;
     }
-    if merges_attempts(rules_version) && history.len() >= HISTORY_LIMIT {
+    if history.len() >= HISTORY_LIMIT {
         replace_attempt_before(history, &mut entry);
     }
     history.push_back(Arc::new(entry));
     if history.len() > HISTORY_LIMIT {
-        let oldest = if spares_rare_events(rules_version) { oldest_to_drop(history) } else { 0 };
-        history.remove(oldest);
+        history.remove(oldest_to_drop(history));
     }
     // Entries arrive one by one, so at most one at a time becomes too old for its evidence.
     let Some(old) = history.len().checked_sub(EVIDENCE_LIMIT + 1).and_then(|index| history.get_mut(index))

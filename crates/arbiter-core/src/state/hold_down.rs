@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
-    /// Probes show when the fault is over. Since rules version 9.
+    /// Probes show when the fault is over.
     Outage,
     /// Traffic has stopped although the path was `Up`. Only a trial shows the repair.
     #[default]
@@ -101,16 +101,6 @@ impl Machine<'_> {
 impl HoldDown {
     pub const fn new(reason: Reason, failures: u32, target: Target, at: LogMs) -> Self {
         Self { target, failures, at, asked_again: false, reason }
-    }
-
-    /// One more black hole in a row.
-    pub(crate) fn after(before: Option<&Self>, target: Target, now: LogMs) -> Self {
-        Self::new(
-            Reason::BlackHole,
-            before.map_or(0, |before| before.failures).saturating_add(1),
-            target,
-            now,
-        )
     }
 
     /// One outage is forgotten in each `flap_decay`.

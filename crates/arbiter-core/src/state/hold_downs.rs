@@ -3,7 +3,7 @@
 use super::hold_down::{HoldDown, Input, Machine, Reason};
 use super::{Assignment, ClusterState};
 use crate::command::Operation;
-use crate::ids::{GatewayId, PathId, RouteId};
+use crate::ids::{GatewayId, PathId};
 use crate::planted::{Bug, planted};
 use crate::policy::Path;
 use crate::time::LogMs;
@@ -23,21 +23,20 @@ impl ClusterState {
     }
 
     pub fn is_held_down(&self, path: &PathId, now: LogMs) -> bool {
-        self.held_down_until(path, now).is_some() || self.is_recorded_as_dropping(path)
+        self.held_down_until(path, now).is_some()
     }
 
     /// For how long a path must have been `Up` before a route returns to it.
-    pub fn failback_wait_ms(&self, route: &RouteId, path: &PathId, now: LogMs) -> u64 {
+    pub fn failback_wait_ms(&self, path: &PathId, now: LogMs) -> u64 {
         let timing = &self.policy.timing;
         let outage = self.hold_downs.get(path).filter(|hold| hold.reason == Reason::Outage);
         let outages = outage.map_or(0, |hold| hold.failures_at(timing, now));
-        timing.failback_wait_ms(self.outages_by_route(route, now).unwrap_or(outages))
+        timing.failback_wait_ms(outages)
     }
 
     /// Whether traffic has stopped on this path, and nobody has asked for it since.
     pub fn is_distrusted(&self, path: &Path) -> bool {
-        let failed = self.black_hole(&path.id).or_else(|| self.failed_try_of_address(&path.id));
-        failed.is_some_and(|failed| !failed.asked_again) || self.is_recorded_as_dropping(&path.id)
+        self.black_hole(&path.id).is_some_and(|failed| !failed.asked_again)
     }
 
     /// Whether traffic has stopped on this path. For an address, asking again does not change that.
@@ -45,11 +44,10 @@ impl ClusterState {
         self.is_distrusted(path) || self.failed_try_of_address(&path.id).is_some()
     }
 
-    /// What is remembered against a path of an address. The rules before version 9 have kept that in its assignment.
+    /// What is remembered against a path of an address.
     pub fn failed_try_of_address(&self, id: &PathId) -> Option<&HoldDown> {
-        let tries = &self.assignments.get(&self.policy.address_of(id)?.id)?.tries;
-        let failed = self.black_hole(id).or_else(|| tries.failed_on(&self.policy.path(id)?.target));
-        failed.filter(|_| !planted(Bug::FailedTryForgotten))
+        self.assignments.get(&self.policy.address_of(id)?.id)?;
+        self.black_hole(id).filter(|_| !planted(Bug::FailedTryForgotten))
     }
 
     /// Whether one of these paths has been a black hole, or a route waits for its next trial. A drained gateway then sends no packets or

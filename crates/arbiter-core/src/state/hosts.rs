@@ -1,4 +1,4 @@
-//! Which instance holds each disk, and the guards for replacing a disk without an operator. Since rules version 7.
+//! Which instance holds each disk, and the guards for replacing a disk without an operator.
 //!
 //! These guards decide whether a disk *should* be replaced. That it is safe does not depend on EC2: as after `member replace`, one entry
 //! excludes the old disk, and a majority without it commits the admission of the new one.
@@ -117,11 +117,6 @@ impl ClusterState {
         for path in self.policy.paths.iter().filter(|path| path.gateway.as_ref() == Some(&gateway.id)) {
             self.proved.remove(&path.id);
             self.hold_downs.remove(&path.id);
-            if let Some(address) =
-                self.policy.address_of(&path.id).and_then(|it| self.assignments.get_mut(&it.id))
-            {
-                address.tries.failed.take_if(|failed| failed.target == path.target);
-            }
         }
     }
 }

@@ -28,7 +28,6 @@ impl ClusterState {
         wall_ms: UnixMs,
         record: &IncidentRecord,
     ) -> Result<Applied, Refusal> {
-        self.accepts_problems()?;
         for (key, effect) in &record.ended {
             let Some(OpenIncident { incident, began, since }) = self.incidents.remove(key) else { continue };
             self.count_gap(&incident, record.ended_wall_ms.get(key).copied().unwrap_or(wall_ms));
@@ -53,15 +52,13 @@ impl ClusterState {
 
     fn open_incident(&mut self, at: EntryId, wall_ms: UnixMs, incident: &Incident) {
         let since = self.log_now();
-        let records_outages = self.records_outages();
-        let has_room =
-            self.incidents.len() < OPEN_INCIDENTS_MAX || records_outages && incident.key == TRAFFIC;
+        let has_room = self.incidents.len() < OPEN_INCIDENTS_MAX || incident.key == TRAFFIC;
         match self.incidents.get_mut(&incident.key) {
             Some(OpenIncident { incident: known, .. }) => {
                 let differs = (&known.what, &known.affects, &known.routes)
                     != (&incident.what, &incident.affects, &incident.routes);
                 // A leader that did not know of its own entry yet has proposed it twice.
-                if known.urgency >= incident.urgency && !(records_outages && differs) {
+                if known.urgency >= incident.urgency && !differs {
                     return;
                 }
                 *known = Incident { heard_by: std::mem::take(&mut known.heard_by), ..incident.clone() };
@@ -135,9 +132,6 @@ impl ClusterState {
 
     /// A receiver that is new, or has another address, is told of all problems that are open.
     pub(super) fn greet_receivers(&mut self, at: EntryId, before: &Policy) {
-        if !self.records_outages() {
-            return;
-        }
         let policy = Arc::clone(&self.policy);
         let receivers = &policy.receivers;
         for old in &before.receivers {

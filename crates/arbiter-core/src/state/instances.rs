@@ -69,21 +69,20 @@ pub struct InstanceRecord {
     /// When a start was last accepted.
     #[serde(default)]
     pub last_start: Option<LogMs>,
-    /// Starts in a row that did not help: since rules version 2, until the instance was seen to run; before, until EC2
-    /// acknowledged one.
+    /// Starts in a row after which the instance was not seen to run. An acknowledged start may still fail.
     #[serde(default)]
     pub start_tries: u32,
-    /// Why EC2 refused the last start that it answered, if it did. Since rules version 2.
+    /// Why EC2 refused the last start that it answered, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_refused: Option<String>,
     /// When it became a gateway's instance, if the cluster was already formed then. What was observed before concerns
     /// another instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installed: Option<LogMs>,
-    /// When its node last gave back the permission to go. It may have been `Down` until then. Since rules version 8.
+    /// When its node last gave back the permission to go. It may have been `Down` until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub returned: Option<LogMs>,
-    /// When the cluster last took back a route that somebody else had pointed at it while its node was silent. Since rules version 9.
+    /// When the cluster last took back a route that somebody else had pointed at it while its node was silent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contested: Option<LogMs>,
     /// The last stop that did not happen, until one does.
@@ -129,7 +128,7 @@ pub fn retry_wait_ms(doublings: u32, longest_ms: u64) -> u64 {
     (FIRST_MS << doublings.min(8)).min(longest_ms)
 }
 
-/// The instance that holds a node's recorded disk. Since rules version 7.
+/// The instance that holds a node's recorded disk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Host {
     pub instance: InstanceId,

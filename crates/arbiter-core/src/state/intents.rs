@@ -1,6 +1,6 @@
 //! Accepting and settling intents: the guards of the safety protocol.
 //!
-//! An intent is accepted only if all conditions in [`ClusterState::may_accept`] are met. From then on it is unsettled, on every node
+//! An intent is accepted only if it passes [`ClusterState::may_accept`] and [`ClusterState::is_justified`]. From then on it is unsettled, on every node
 //! and in every snapshot. Only an `Outcome` from its own epoch or a `Settle` from a newer one settles it.
 
 use super::hold_down::Input;
@@ -15,6 +15,7 @@ use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::ownership::Claimant;
 use crate::planted::{Bug, planted};
 use crate::policy::{Route, Target};
+use crate::stored;
 use crate::time::{LogMs, UnixMs};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -28,8 +29,17 @@ const REMEMBERED_LIMIT: usize = 32;
 
 type Answer = Result<Applied, Refusal>;
 
+/// Decides whether there is a reason for an intent that the safety protocol allows.
+pub(crate) type Justification = fn(&ClusterState, &Intent, &Evidence) -> Result<(), Refusal>;
+
 impl ClusterState {
-    pub(super) fn apply_intents(&mut self, at: EntryId, wall_ms: UnixMs, batch: &IntentBatch) -> Answer {
+    pub(crate) fn apply_intents(
+        &mut self,
+        at: EntryId,
+        wall_ms: UnixMs,
+        batch: &IntentBatch,
+        is_justified: Justification,
+    ) -> Answer {
         // An id counts as used after its first entry, even if that is refused.
         let used = batch.intents.iter().map(|intent| intent.id).filter(|id| id.epoch == self.tenure.epoch);
         let (before, last) = (self.tenure.last_intent, used.map(|id| id.number).max().unwrap_or(0));
@@ -44,7 +54,9 @@ impl ClusterState {
         }
         let mut answers = Vec::with_capacity(batch.intents.len());
         for intent in &batch.intents {
-            let answer = self.may_accept(intent, &batch.evidence);
+            let answer = self
+                .may_accept(intent, &batch.evidence)
+                .and_then(|()| is_justified(self, intent, &batch.evidence));
             if intent.id.epoch == self.tenure.epoch {
                 self.tenure.last_intent = self.tenure.last_intent.max(intent.id.number);
             }
@@ -84,14 +96,13 @@ impl ClusterState {
             }
         }
         match &intent.action {
-            Action::SetRoute { route, path, key, .. } => {
+            Action::SetRoute { route, key, .. } => {
                 let known = self.policy.route(route).map(Route::key);
-                if self.by_identity() && known.is_some_and(|known| key.as_ref() != Some(&known)) {
+                if !planted(Bug::KnownByName) && known.is_some_and(|known| key.as_ref() != Some(&known)) {
                     let kind = "table and destination of route".to_owned();
                     return Err(Refusal::Unknown { kind, name: route.to_string() });
                 }
                 self.halted(now).map_or(Ok(()), Err)?;
-                self.route_guards(route, path, intent.cause, evidence, now)?;
             }
             Action::Stop { gateway, instance, .. } => {
                 self.halted(now).map_or(Ok(()), Err)?;
@@ -105,6 +116,15 @@ impl ClusterState {
                 self.too_young(now).map_or(Ok(()), Err)?;
                 start_guards(self, gateway, instance, evidence, now)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Whether the budgets of its route allow the intent, and the evidence supports it.
+    pub(crate) fn is_justified(&self, intent: &Intent, evidence: &Evidence) -> Result<(), Refusal> {
+        let now = self.log_now();
+        if let Action::SetRoute { route, path, .. } = &intent.action {
+            self.route_guards(route, path, intent.cause, evidence, now)?;
         }
         check::intent(self, intent, evidence, now).map_err(Refusal::Unsupported)
     }
@@ -142,7 +162,7 @@ impl ClusterState {
 
     /// Whether even a frozen route may fail over to this path.
     fn leaves_while_frozen(&self, route: &RouteId, path: &PathId, evidence: &Evidence) -> bool {
-        self.fails_over_while_frozen() && check::outweighs_freeze(self, evidence, route, path)
+        !planted(Bug::FrozenOnDeadPath) && check::outweighs_freeze(self, evidence, route, path)
     }
 
     fn accept(&mut self, at: EntryId, wall_ms: UnixMs, intent: &Intent, evidence: &Evidence) {
@@ -204,7 +224,7 @@ impl ClusterState {
         let old = self.assignments.get(route);
         let counted = |most: u32| {
             let most = usize::try_from(most).unwrap_or(usize::MAX);
-            if self.remembers_whole_budget() { most.max(REMEMBERED_LIMIT) } else { REMEMBERED_LIMIT }
+            if planted(Bug::ShortMemory) { REMEMBERED_LIMIT } else { most.max(REMEMBERED_LIMIT) }
         };
         let moves = |path_changed: bool| {
             let recent = old.map(|a| a.moves.clone()).unwrap_or_default();
@@ -222,11 +242,8 @@ impl ClusterState {
         let reversed = old.and_then(Assignment::open_trial).filter(|_| cause == Cause::TakenBack);
         let ends_rescue = reversed.is_some_and(Trial::is_rescue);
         let flap = failed && reversed.is_none() && !old.is_some_and(Assignment::tries_a_plan);
-        let is_try = changed
-            && self.records_address_tries()
-            && self.policy.address_of(path).is_some_and(|it| it.id == *route);
+        let is_try = changed && self.policy.address_of(path).is_some_and(|it| it.id == *route);
         let tries = old.map(|old| if is_try { old.tries_after_move(cause, now) } else { old.tries.clone() });
-        let is_counted = self.freezes(cause);
         let assignment = Assignment {
             path: path.clone(),
             target: target.clone(),
@@ -235,22 +252,21 @@ impl ClusterState {
             cause: if changed { Some(cause) } else { old.and_then(|a| a.cause) },
             index: at.index,
             epoch: self.tenure.epoch,
-            moves: moves(changed && old.is_some() && is_counted),
+            moves: moves(changed && old.is_some() && cause.can_be_frozen()),
             flaps: flaps.saturating_add(u32::from(flap)),
             flapped: if flap { now } else { self.flap_clock(route, now) },
             repairs: repairs(cause == Cause::DriftRepair),
             own: old.map(|a| a.own.clone()).unwrap_or_default(),
             tries: tries.unwrap_or_default(),
             trial: old.and_then(|a| a.trial.clone()),
-            vain_rescue: old.and_then(|a| a.vain_rescue.clone()),
             losses: old.map(|a| a.losses.clone()).unwrap_or_default(),
         };
         let old = self.assignments.insert(route.clone(), assignment);
-        if let Some(old) = old.as_ref().filter(|_| flap && self.has_hold_downs()) {
+        if let Some(old) = old.as_ref().filter(|_| flap) {
             self.hold(&old.path, Input::FailedOver { since: old.since });
         }
         if let Some(old) = old.as_ref().filter(|old| is_try && old.plan_fails_by(cause)) {
-            self.record_failed_plan(route, old);
+            self.note_black_hole(&old.path);
         }
 
         let from = old.map(|old| old.path);
@@ -277,7 +293,7 @@ impl ClusterState {
 
     fn remember_own(&mut self, route: &RouteId, id: IntentId, before: Option<&Target>, after: &Target) {
         let now = self.log_now();
-        let by = self.caller_to_record();
+        let by = Some(self.tenure.node);
         if let Some(assignment) = self.assignments.get_mut(route) {
             assignment.own.retain(|own| now.since_ms(own.at) < OWN_INTENTS_REMEMBERED_MS);
             let own =
@@ -332,7 +348,7 @@ impl ClusterState {
 
     fn call_ended(&mut self, id: IntentId, action: &Action, outcome: Option<&Outcome>) {
         if let Action::SetRoute { route, key, .. } = action {
-            let key = key.as_ref().filter(|_| self.by_identity());
+            let key = key.as_ref().filter(|_| !planted(Bug::KnownByName));
             // The route may have another name now, or none.
             let name = match key {
                 Some(key) => self.policy.route_by_key(key).map(|route| route.id.clone()),
@@ -399,7 +415,7 @@ impl ClusterState {
         let Some((known, target)) = target else {
             return Err(Refusal::Unknown { kind: "path of the route".to_owned(), name: path.to_string() });
         };
-        if let Some((id, _)) = self.unsettled_on(&self.resource_of(known)).next() {
+        if let Some((id, _)) = self.unsettled_on(&known.resource()).next() {
             return Err(Refusal::Unsettled(*id));
         }
         Ok(target)
@@ -431,7 +447,6 @@ impl ClusterState {
             own: old.map(|a| a.own.clone()).unwrap_or_default(),
             tries: Tries::default(),
             trial: None,
-            vain_rescue: None,
             losses: BTreeMap::new(),
         };
         self.assignments.insert(route.clone(), assignment);
@@ -474,7 +489,7 @@ impl ClusterState {
                 Record::Host { node, disk, fact } => self.apply_host(*node, *disk, fact),
                 Record::Notice { node, notice } => Ok(self.apply_notice(at, wall_ms, *node, *notice)),
                 Record::DrillStep(step) => self.apply_drill_step(at, wall_ms, step),
-                Record::Forwarding { path, forwards } => self.apply_forwarding(path, *forwards),
+                Record::Forwarding { path, forwards } => stored::apply_forwarding(self, path, *forwards),
                 Record::Claim { table, generation } => self.apply_claim(table, *generation),
                 Record::Yielded { route, path, owner } => self.apply_yielded(at, wall_ms, route, path, owner),
                 Record::Baseline(changes) => {

@@ -1,4 +1,4 @@
-//! Nodes that are about to go: the one that has the permission, and those whose end AWS has announced. Since rules version 7.
+//! Nodes that are about to go: the one that has the permission, and those whose end AWS has announced.
 
 use super::{ClusterState, Event, Leave};
 use crate::command::{Applied, EntryId, Notice, Operation, Refusal};
@@ -48,9 +48,7 @@ impl ClusterState {
         };
         let announced = policy.gateways.iter().filter(|gateway| self.notices.contains_key(&gateway.node));
         let wanted: Vec<NodeId> = announced.filter(|it| is_wanted(&it.id)).map(|it| it.node).collect();
-        if self.overrules_notices() {
-            self.overrides.overruled.extend(wanted);
-        }
+        self.overrides.overruled.extend(wanted);
     }
 
     /// Refuses planned work on this node while another one is about to go.
@@ -65,8 +63,7 @@ impl ClusterState {
             return self.no_other_has_leave(node);
         }
         self.has_its_turn(node)?;
-        let is_new = self.has_owned_permissions() && self.leave_of(node).is_none();
-        if is_new { self.no_other_is_drained(node) } else { Ok(()) }
+        if self.leave_of(node).is_none() { self.no_other_is_drained(node) } else { Ok(()) }
     }
 
     /// # Errors
@@ -108,11 +105,6 @@ impl ClusterState {
         }
     }
 
-    /// The owner of a permission for which `by` asks, if the log has owners.
-    pub(super) fn owner(&self, named: &str, by: &str) -> Option<String> {
-        self.has_owned_permissions().then(|| if named.is_empty() { by } else { named }.to_owned())
-    }
-
     /// Refuses one owner the permission of another.
     fn is_not_of_another(&self, node: NodeId, asking: Option<&String>) -> Result<(), Refusal> {
         let differs =
@@ -125,8 +117,7 @@ impl ClusterState {
         let had_leave = self.overrides.leave.take_if(|leave| leave.node == node).is_some();
 
         // A host may say that it is back before the probes of the others show it.
-        let gateway = self.policy.machine_of_node(node).filter(|_| had_leave);
-        if let Some(gateway) = gateway.filter(|_| self.has_owned_permissions()) {
+        if had_leave && let Some(gateway) = self.policy.machine_of_node(node) {
             let now = self.log_now();
             self.instances.entry(gateway.instance.clone()).or_default().returned = Some(now);
         }
@@ -152,8 +143,7 @@ impl ClusterState {
         }
         // A job that asks again must not shorten the time of another one.
         let until = self.leave_of(node).map_or(leave.until, |old| old.until.max(leave.until));
-        let longest = self.has_owned_permissions().then(|| self.log_now().plus_ms(LEAVE_MAX_MS));
-        let until = longest.map_or(until, |longest| until.min(longest));
+        let until = until.min(self.log_now().plus_ms(LEAVE_MAX_MS));
         self.overrides.leave = Some(Leave { until, ..leave });
         Ok(())
     }

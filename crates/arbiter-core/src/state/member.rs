@@ -25,7 +25,7 @@ pub struct Member {
     /// If it is no voter, the leader makes it one as soon as it has caught up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gets_vote: bool,
-    /// Its last host was revoked, and no other one is admitted yet. Set since rules version 10.
+    /// Its last host was revoked, and no other one is admitted yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_revoked: bool,
     /// The address that it has got with a replacement. No file overrules it.

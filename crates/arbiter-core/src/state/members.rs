@@ -110,10 +110,9 @@ impl ClusterState {
             }
         };
 
-        let has_records = self.has_member_records();
         let member = self.members.entry(node).or_default();
         member.place = place;
-        member.gets_vote = has_records && step == MemberStep::Promote;
+        member.gets_vote = step == MemberStep::Promote;
         if step == MemberStep::Add {
             member.address = None;
         }
@@ -121,9 +120,7 @@ impl ClusterState {
         if place == Membership::Removed {
             member.vacate(place);
             self.end_leaving(node);
-            if has_records {
-                Arc::make_mut(&mut self.access).dismiss(node);
-            }
+            Arc::make_mut(&mut self.access).dismiss(node);
         }
         self.remember(at, wall_ms, Event::MemberChanged { by: by.to_owned(), node, step });
         Ok(Applied::Accepted)
@@ -147,7 +144,7 @@ impl ClusterState {
     }
 
     /// An operator replaces the node's disk. Its key stays, because an unused token does not show that the host is replaced too. In case it is,
-    /// the tokens that root has made there end. Before rules version 10, so does the key.
+    /// the tokens that root has made there end.
     pub(super) fn readmit(
         &mut self,
         node: NodeId,
@@ -164,13 +161,8 @@ impl ClusterState {
             member.address = address.cloned();
         }
 
-        if !self.access.expects_host(node, wall_ms) {
-            return Ok(());
-        }
-        if self.ends_all_trust() {
+        if self.access.expects_host(node, wall_ms) {
             Arc::make_mut(&mut self.access).expect_new_host(node);
-        } else if self.has_member_records() {
-            Arc::make_mut(&mut self.access).end_key(node, wall_ms);
         }
         Ok(())
     }
@@ -181,8 +173,8 @@ impl ClusterState {
             return Err(Refusal::Removed { node });
         }
 
-        let gets_vote = self.has_member_records();
-        let member = self.members.entry(node).or_insert_with(|| Member { gets_vote, ..Member::default() });
+        let member =
+            self.members.entry(node).or_insert_with(|| Member { gets_vote: true, ..Member::default() });
         member.vacate(if member.place == Membership::Vacant { Membership::In } else { member.place });
         Ok(member)
     }

@@ -42,7 +42,8 @@ mod trial;
 mod trials;
 mod tries;
 
-pub use crate::compat::feature::RULES_VERSION;
+pub use crate::stored::LAST_RELEASED_RULES;
+pub use apply::RULES_VERSION;
 pub use assignment::{Assignment, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Retired, Tries};
 pub use claim::Claims;
 pub use cluster::{ClusterState, OpenIncident, Tenure, Unsettled};

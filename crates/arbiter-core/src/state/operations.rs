@@ -21,8 +21,13 @@ fn shortened(reason: &str) -> String {
     reason.chars().take(REASON_LIMIT).collect()
 }
 
+/// The job that `by` names, or else `by`.
+fn owner_of_leave(named: &str, by: &str) -> String {
+    if named.is_empty() { by } else { named }.to_owned()
+}
+
 impl ClusterState {
-    pub(super) fn apply_operator(
+    pub(crate) fn apply_operator(
         &mut self,
         at: EntryId,
         wall_ms: UnixMs,
@@ -113,12 +118,12 @@ impl ClusterState {
             Operation::CancelRestart { gateway } => self.cancel_restart(gateway)?,
             Operation::MayGo { node, reason, for_ms, new_disk, owner, is_down } => {
                 let (reason, until) = (shortened(reason), self.log_now().plus_ms(*for_ms));
-                let owner = self.owner(owner, by);
+                let owner = Some(owner_of_leave(owner, by));
                 let leave = Leave { node: *node, reason, by: by.to_owned(), owner, until };
                 self.grant_leave(leave, *new_disk, *is_down)?;
             }
             Operation::Back { node, owner, force } => {
-                let owner = self.owner(owner, by).filter(|_| !force);
+                let owner = (!force).then(|| owner_of_leave(owner, by));
                 self.take_leave_back(*node, owner.as_ref())?;
             }
             Operation::Drill { route } => self.begin_drill(at, route)?,
@@ -159,8 +164,7 @@ impl ClusterState {
             (Some(_), None) => false,
             (Some(old), Some(new)) => old > new,
         };
-        let longer = self.overrides.pause.as_ref().is_some_and(outlasts);
-        if !(longer && self.has_firm_pauses()) {
+        if !self.overrides.pause.as_ref().is_some_and(outlasts) {
             self.overrides.pause = Some(asked);
         }
     }
@@ -169,10 +173,8 @@ impl ClusterState {
         self.known_gateway(gateway)?;
         let reason = shortened(reason);
         self.overrides.drains.insert(gateway.clone(), reason);
-        if self.records_drain_times() {
-            let time = DrainTime { since: self.log_now(), until };
-            self.overrides.drain_times.insert(gateway.clone(), time);
-        }
+        let time = DrainTime { since: self.log_now(), until };
+        self.overrides.drain_times.insert(gateway.clone(), time);
         Ok(())
     }
 
@@ -217,7 +219,7 @@ impl ClusterState {
                 "gateway {waits} waits for its restart by hand: `arbiterctl gateway restart {waits} --cancel` first"
             )));
         }
-        if let Some(leaving) = gateway.filter(|gateway| self.refuses_moves_to(gateway)) {
+        if let Some(leaving) = gateway.filter(|gateway| self.is_worked_on(gateway)) {
             return Err(Refusal::Other(format!("gateway {leaving} is about to go")));
         }
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
@@ -242,7 +244,7 @@ impl ClusterState {
             let in_doubt = |name: &&RouteId| {
                 let route = self.policy.route(name);
                 let touched =
-                    route.map_or_else(|| ResourceId::NamedRoute((*name).clone()), |it| self.resource_of(it));
+                    route.map_or_else(|| ResourceId::NamedRoute((*name).clone()), |it| it.resource());
                 doubted.iter().any(|doubt| doubt.may_be(&touched))
             };
             let kept: BTreeSet<RouteId> = self.assignments.keys().filter(in_doubt).cloned().collect();

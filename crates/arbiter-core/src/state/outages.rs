@@ -14,9 +14,7 @@ use std::collections::BTreeSet;
 
 impl ClusterState {
     pub(super) fn advance_ledger(&mut self, wall_ms: UnixMs) {
-        if self.records_availability() {
-            self.availability.get_or_insert_with(|| Ledger::new(wall_ms)).advance(wall_ms);
-        }
+        self.availability.get_or_insert_with(|| Ledger::new(wall_ms)).advance(wall_ms);
     }
 
     pub(super) fn count_outages(&mut self, wall_ms: UnixMs, record: &IncidentRecord) {

@@ -13,7 +13,7 @@ pub struct Overrides {
     pub pause: Option<Pause>,
     /// The drained gateways, with the reasons.
     pub drains: BTreeMap<GatewayId, String>,
-    /// When the drains began, and when they end. Not known for drains from before rules version 2.
+    /// When the drains began, and when they end. A drain from 0.1.0 has no times.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub drain_times: BTreeMap<GatewayId, DrainTime>,
     /// Paths that are preferred to all others.
@@ -42,7 +42,7 @@ pub struct Leave {
     pub node: NodeId,
     pub reason: String,
     pub by: String,
-    /// Who may extend it, and give it back. `None` before rules version 8: then anybody may.
+    /// Who may extend it, and give it back. `None`: anybody may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
     /// When it expires.

@@ -7,7 +7,7 @@ use super::{ClusterState, Retired, Trial};
 use crate::command::{Action, Refusal, RestartEnding};
 use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
-use crate::policy::{Gateway, Level, Path, Policy, Problem, Route, Target};
+use crate::policy::{Gateway, Path, Policy, Route, Target};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,7 +18,6 @@ impl ClusterState {
         if version != next {
             return Err(Refusal::NotNextVersion { named: version, next });
         }
-        refuse(&self.problems_at_apply(policy))?;
         if let Some(gateway) = policy.gateways.iter().find(|gateway| self.was_removed(gateway.node)) {
             return Err(Refusal::Removed { node: gateway.node });
         }
@@ -37,11 +36,12 @@ impl ClusterState {
                 Action::Stop { .. } | Action::Start { .. } => true,
             });
         }
-        if self.by_identity() {
+        if planted(Bug::KnownByName) {
+            self.assignments
+                .retain(|id, _| old.route(id).map(Route::key) == policy.route(id).map(Route::key));
+        } else {
             self.carry_over_gateways(&old);
             self.carry_over_routes(&old);
-        } else {
-            self.keep_by_name(&old);
         }
         let policy = Arc::clone(&self.policy);
         let known = |route: &RouteId, path: &PathId| {
@@ -61,7 +61,6 @@ impl ClusterState {
         self.proved.retain(|id, _| is_same(id));
         self.verified.retain(is_same);
         self.hold_downs.retain(|id, _| is_same(id));
-        self.not_forwarded.retain(|id| policy.path(id).is_some());
         self.overrides.overruled.retain(|node| policy.node(*node).is_some());
         self.forget_restart();
         Ok(())
@@ -108,14 +107,13 @@ impl ClusterState {
                 && (other.instance == *instance
                     || other.interface == interface && !self.policy.is_witness(other.node))
         };
-        if let Some(other) = self.policy.machines().find(taken).filter(|_| self.knows_resources()) {
+        if let Some(other) = self.policy.machines().find(taken) {
             let other = &other.id;
             return Err(Refusal::Other(format!("{instance} or {interface} is already gateway {other}'s")));
         }
         // An instance that the cluster has stopped must be started again, whatever interface it has now.
-        let same = self.knows_resources()
-            && !planted(Bug::SlotLostWithInterface)
-            && slot.is_some_and(|slot| slot.instance == *instance);
+        let same =
+            !planted(Bug::SlotLostWithInterface) && slot.is_some_and(|slot| slot.instance == *instance);
         gateway.instance = instance.clone();
         if !self.policy.is_witness(gateway.node) {
             gateway.interface = interface.to_owned();
@@ -124,15 +122,12 @@ impl ClusterState {
         for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(id) && has_it(path)) {
             path.target = Target::Interface(interface.to_owned());
         }
-        refuse(&self.problems_at_apply(&policy))?;
         if !same && self.slot.as_ref().is_some_and(|slot| slot.gateway == *id) {
             self.close_slot(RestartEnding::Gone);
         }
         let old = std::mem::replace(&mut self.policy, Arc::new(policy));
         self.policy_version.0 = self.policy_version.0.saturating_add(1);
-        if self.knows_resources() {
-            self.note_installed(&old);
-        }
+        self.note_installed(&old);
         self.forget_restart();
         Ok(())
     }
@@ -250,14 +245,7 @@ fn rename_in(
 
 /// Refuses a policy with errors.
 pub fn refuse_errors(policy: &Policy) -> Result<(), Refusal> {
-    refuse(&policy.problems())
-}
-
-fn refuse(problems: &[Problem]) -> Result<(), Refusal> {
-    let errors: Vec<_> = problems
-        .iter()
-        .filter(|problem| problem.level == Level::Error)
-        .map(|problem| format!("{}: {}", problem.place, problem.message))
-        .collect();
+    let errors: Vec<_> =
+        policy.errors().iter().map(|problem| format!("{}: {}", problem.place, problem.message)).collect();
     if errors.is_empty() { Ok(()) } else { Err(Refusal::InvalidPolicy(errors)) }
 }

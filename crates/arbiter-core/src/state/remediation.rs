@@ -201,16 +201,13 @@ impl ClusterState {
         cause: Cause,
     ) {
         let now = self.log_now();
-        let knows_outcomes = self.knows_stop_outcomes();
         self.forget_instances(now);
         let record = self.instances.entry(instance.clone()).or_default();
-        let before = record.last_stop.replace(now).filter(|_| knows_outcomes);
+        let before = record.last_stop.replace(now);
         let forced = cause == Cause::ForceStop;
         if !forced {
             // Only an instance that runs is stopped without force.
-            if knows_outcomes {
-                record.end_series();
-            }
+            record.end_series();
             if record.stops.len() >= STOPS_REMEMBERED {
                 record.stops.pop_front();
             }
@@ -230,7 +227,7 @@ impl ClusterState {
             before,
         });
         // A stop is forced only if it takes too long, so an acknowledged start has not ended it.
-        let stands = slot.start_acked.is_none() || forced && knows_outcomes;
+        let stands = slot.start_acked.is_none() || forced;
         slot.earlier = slot.stop_end.filter(|(end, _)| stands && *end != StopEnd::DidNotHappen);
         slot.stop = (id, now);
         slot.stop_end = None;
@@ -256,10 +253,9 @@ impl ClusterState {
     /// Records an accepted start. All stops are settled, or it would have been refused.
     pub(super) fn start_accepted(&mut self, id: IntentId, instance: &InstanceId) {
         let now = self.log_now();
-        let counts_starts = self.counts_starts();
         let record = self.instances.entry(instance.clone()).or_default();
         let last = record.last_start.replace(now);
-        if counts_starts && last.is_none_or(|at| now.since_ms(at) >= START_SERIES_MS) {
+        if last.is_none_or(|at| now.since_ms(at) >= START_SERIES_MS) {
             record.end_series();
         }
         record.start_tries = record.start_tries.saturating_add(1);
@@ -280,12 +276,9 @@ impl ClusterState {
                     Some(Outcome::Failed { .. } | Outcome::NotSent { .. }) => StopEnd::DidNotHappen,
                     Some(Outcome::NoAnswer { .. }) | None => StopEnd::Unanswered,
                 };
-                let knows_outcomes = self.knows_stop_outcomes();
                 if let Some(record) = self.instances.get_mut(instance) {
                     record.last_stop = Some(now);
-                    if knows_outcomes {
-                        record.missed = missed(record.missed.take(), end, outcome, now);
-                    }
+                    record.missed = missed(record.missed.take(), end, outcome, now);
                 }
                 if let Some(slot) = self.slot.as_mut().filter(|slot| slot.instance == *instance) {
                     if end == StopEnd::Unanswered {
@@ -298,9 +291,8 @@ impl ClusterState {
                 }
             }
             Action::Start { instance, .. } => {
-                let counts_starts = self.counts_starts();
                 if let Some(Outcome::Failed { code, message }) = outcome.filter(|it| !it.is_throttled())
-                    && let Some(record) = self.instances.get_mut(instance).filter(|_| counts_starts)
+                    && let Some(record) = self.instances.get_mut(instance)
                 {
                     record.start_refused = Some(format!("{code}: {message}"));
                 }
@@ -310,10 +302,6 @@ impl ClusterState {
                 let record = self.instances.entry(instance.clone()).or_default();
                 record.started = Some(now);
                 record.start_refused = None;
-                // An acknowledged start may still fail: the instance then falls back to `stopped`.
-                if !counts_starts {
-                    record.start_tries = 0;
-                }
                 if let Some(slot) = self.slot.as_mut().filter(|slot| slot.start == Some(id)) {
                     slot.start_acked = Some(now);
                 }
@@ -332,13 +320,12 @@ impl ClusterState {
         }
     }
 
-    pub(super) fn close_slot(&mut self, ending: RestartEnding) {
+    pub(crate) fn close_slot(&mut self, ending: RestartEnding) {
         let now = self.log_now();
-        let ends_series = ending == RestartEnding::Healthy && self.counts_starts();
         if let Some(slot) = self.slot.take() {
             let record = self.instances.entry(slot.instance).or_default();
             record.closed = Some(now);
-            if ends_series {
+            if ending == RestartEnding::Healthy {
                 record.end_series();
             }
         }

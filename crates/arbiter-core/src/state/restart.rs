@@ -33,7 +33,7 @@ impl ClusterState {
             return refuse(format!("the policy forbids to stop {id}"));
         }
         // Otherwise the restart would begin when somebody resumes the cluster, and nobody expects it any more.
-        if let Some(halted) = self.halted(self.log_now()).filter(|_| self.has_firm_pauses()) {
+        if let Some(halted) = self.halted(self.log_now()) {
             return refuse(format!("{halted}: ask again when the cluster acts"));
         }
         if let Some(slot) = blocking_slot(self) {

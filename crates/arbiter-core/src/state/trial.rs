@@ -1,9 +1,9 @@
-//! A move off a path that is `Up`, and what has become of it. Since rules version 8.
+//! A move off a path that is `Up`, and what has become of it.
 
 use crate::command::{Cause, TrialResult};
-use crate::compat::counters::Counted;
 use crate::ids::{LogIndex, PathId, RouteId};
 use crate::policy::Policy;
+use crate::retired;
 use crate::time::LogMs;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -19,12 +19,11 @@ pub struct Trial {
     /// The routes whose own probes decide it: those that were answered before the move or, for a rescue, those that were not. An address
     /// has those of its routes.
     pub watched: BTreeSet<RouteId>,
-    /// It was rolled back, and forwarded probes or connection attempts were lost on the new path. Since rules version 9.
+    /// It was rolled back, and forwarded probes or connection attempts were lost on the new path.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_lost_packets: bool,
-    /// Only rules version 8 sets this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub counted: Option<Counted>,
+    pub counted: Option<retired::Counted>,
     /// When EC2 acknowledged the move.
     pub arrived: Option<LogMs>,
     /// `None` while it is open.
@@ -48,7 +47,7 @@ impl Trial {
 
     /// Whether the log has evidence of its own. Only then does its rollback take other routes along.
     pub fn has_evidence(&self) -> bool {
-        self.is_watched() || self.has_lost_packets || self.counted.is_some()
+        self.is_watched() || self.has_lost_packets
     }
 
     /// Whether both have the same cause, and lead from one interface to the same other one. Their routes may lead to different sites.

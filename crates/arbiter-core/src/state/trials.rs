@@ -1,4 +1,4 @@
-//! How trials begin and end. Since rules version 8.
+//! How trials begin and end.
 
 use super::hold_down::Input;
 use super::{Assignment, ClusterState, Event, Trial};
@@ -36,8 +36,7 @@ impl ClusterState {
     /// A probed host that comes and goes must not keep a route moving.
     pub(crate) fn may_repeat_rescue(&self, assignment: &Assignment, now: LogMs) -> bool {
         let was_in_vain = assignment.failed_trial().is_some_and(Trial::is_rescue);
-        self.may_repeat_recorded_rescue(assignment, now)
-            .unwrap_or(!was_in_vain || now.since_ms(assignment.since) >= self.policy.timing.failback_after_ms)
+        !was_in_vain || now.since_ms(assignment.since) >= self.policy.timing.failback_after_ms
     }
 
     /// Called when a route has got another path than `from`.
@@ -49,9 +48,7 @@ impl ClusterState {
         cause: Cause,
         evidence: &Evidence,
     ) {
-        let Some(assignment) = self.assignments.get(route).filter(|_| self.has_trials()) else {
-            return;
-        };
+        let Some(assignment) = self.assignments.get(route) else { return };
         let to = assignment.path.clone();
         let reversed =
             assignment.open_trial().filter(|trial| cause.is_failure() && trial.from == to).cloned();
@@ -66,14 +63,11 @@ impl ClusterState {
 
         let trial = match reversed {
             Some(trial) => {
-                // A route that only follows another one back must not take further routes along, in a chain that outlasts the fault.
-                let counted = trial.counted.filter(|_| check::is_silent(self, evidence, &trial.to));
                 let has_lost_packets = check::loses_packets(self, evidence, route, &trial);
-                Some(self.roll_back(route, Trial { counted, has_lost_packets, ..trial }, cause))
+                Some(self.roll_back(Trial { has_lost_packets, ..trial }, cause))
             }
             None if cause.is_tried() => {
                 let watched = check::watched(self, evidence, route, cause);
-                let counted = check::counted(self, evidence, [from, &to]).filter(|_| cause != Cause::Rescue);
                 let (began, began_at, from) = (at.index, self.log_now(), from.clone());
                 Some(self.begin(Trial {
                     began,
@@ -82,8 +76,8 @@ impl ClusterState {
                     from,
                     to,
                     watched,
-                    counted,
                     has_lost_packets: false,
+                    counted: None,
                     arrived: None,
                     result: None,
                 }))
@@ -96,7 +90,7 @@ impl ClusterState {
 
     /// A loss at the site may not show on a standby, so the route remembers it.
     fn note_loss(&mut self, id: &RouteId, left: &PathId, evidence: &Evidence) {
-        let Some(route) = self.policy.route(id).filter(|_| self.has_hold_downs()) else { return };
+        let Some(route) = self.policy.route(id) else { return };
         let loss = loss_of(self, evidence, route, left);
         let Some(Assignment { losses, path, .. }) = self.assignments.get_mut(id) else { return };
 
@@ -113,7 +107,7 @@ impl ClusterState {
 
     /// A path that has gone `Down` is no black hole: its probes show when it is back. Those of a standby don't. With many routes, one
     /// rollback can outlast a wait or a person's command. It still counts once.
-    fn roll_back(&mut self, route: &RouteId, trial: Trial, cause: Cause) -> Trial {
+    fn roll_back(&mut self, trial: Trial, cause: Cause) -> Trial {
         let has_not_opened = cause != Cause::TakenBack && self.policy.address_of(&trial.to).is_some();
         let has_not_carried = cause == Cause::TakenBack;
         let is_news = self.black_hole(&trial.to).is_none_or(|failed| failed.at < trial.began_at);
@@ -124,7 +118,6 @@ impl ClusterState {
         if trial.is_rescue() && trial.is_watched() && (has_not_opened || has_not_carried) {
             // The other path was no better, so the probe says nothing against either.
             self.hold(&trial.from, Input::Cleared { since: self.log_now() });
-            self.record_vain_rescue(route, &trial.to);
         }
         Trial { result: Some(TrialResult::RolledBack), ..trial }
     }
@@ -144,7 +137,6 @@ impl ClusterState {
             assignment.trial.as_mut().filter(|it| it.is_open() && it.began == began).ok_or_else(over)?;
         trial.result = Some(if is_verified { TrialResult::Verified } else { TrialResult::Unverified });
 
-        assignment.vain_rescue.take_if(|_| is_verified && trial.is_rescue());
         let stays_away = trial.is_rescue() || trial.cause == Cause::Drain && self.policy.manual_failback;
         if stays_away && self.overrides.switchovers.get(route) == Some(&trial.from) {
             self.overrides.switchovers.remove(route);

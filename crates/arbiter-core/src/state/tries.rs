@@ -1,4 +1,4 @@
-//! The move of an address, until its tunnel has opened. Since rules version 7.
+//! The move of an address, until its tunnel has opened.
 //!
 //! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is rolled back. A
 //! planned move then leaves a [hold-down](super::hold_down). A failover leaves none, because the peer may be dead: it is repeated.
@@ -55,8 +55,7 @@ impl ClusterState {
     ) -> Result<Applied, Refusal> {
         let assignment = self.assignments.get_mut(address).filter(|assignment| assignment.index == index);
         let assignment = assignment.ok_or_else(|| Refusal::Other(format!("{address} has moved since")))?;
-        let failed = assignment.tries.failed.take().filter(|failed| failed.target != assignment.target);
-        assignment.tries = Tries { failed, ..Tries::default() };
+        assignment.tries = Tries::default();
 
         let path = assignment.path.clone();
         let trial = assignment.trial.as_ref().filter(|trial| trial.to == path);
@@ -85,7 +84,6 @@ impl ClusterState {
                 continue;
             }
             let tries = &mut assignment.tries;
-            tries.failed.iter_mut().for_each(|failed| failed.asked_again = true);
             tries.unproved_since.take_if(|_| !tries.on_trial);
             address.paths.iter().for_each(|path| self.hold(path, Input::Asked));
         }

@@ -5,8 +5,8 @@ use super::routes::{self, DetourRoutes};
 use super::{parts, readiness};
 use crate::kernel::KernelError;
 use crate::permission::may_set_routes;
-use crate::route::Net;
 use async_trait::async_trait;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::Ipv4Addr;
@@ -14,17 +14,21 @@ use std::net::Ipv4Addr;
 /// The kernel of a gateway, and the guard of its detours. The functions with the same names describe the methods.
 #[async_trait]
 pub trait DetourHost: Send + Sync {
-    async fn check_link(&self, destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String>;
+    async fn check_link(
+        &self,
+        destinations: &[Ipv4Net],
+        own: Option<Ipv4Addr>,
+    ) -> Result<Vec<Ipv4Net>, String>;
 
-    async fn check_own_tunnels(&self, destinations: &[Net]) -> Result<(), String>;
+    async fn check_own_tunnels(&self, destinations: &[Ipv4Net]) -> Result<(), String>;
 
     async fn masquerades(
         &self,
-        destinations: &[Net],
-        left_out: &[Net],
+        destinations: &[Ipv4Net],
+        left_out: &[Ipv4Net],
     ) -> Result<Option<Ipv4Addr>, KernelError>;
 
-    async fn routed_within(&self, destinations: &[Net]) -> Result<BTreeSet<Net>, KernelError>;
+    async fn routed_within(&self, destinations: &[Ipv4Net]) -> Result<BTreeSet<Ipv4Net>, KernelError>;
 
     async fn present_detours(&self) -> Result<DetourRoutes, KernelError>;
 
@@ -49,24 +53,28 @@ pub struct ThisHost {
 
 #[async_trait]
 impl DetourHost for ThisHost {
-    async fn check_link(&self, destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
+    async fn check_link(
+        &self,
+        destinations: &[Ipv4Net],
+        own: Option<Ipv4Addr>,
+    ) -> Result<Vec<Ipv4Net>, String> {
         may_set_routes()?;
         readiness::check_link(destinations, own).await
     }
 
-    async fn check_own_tunnels(&self, destinations: &[Net]) -> Result<(), String> {
+    async fn check_own_tunnels(&self, destinations: &[Ipv4Net]) -> Result<(), String> {
         readiness::check_own_tunnels(destinations).await
     }
 
     async fn masquerades(
         &self,
-        destinations: &[Net],
-        left_out: &[Net],
+        destinations: &[Ipv4Net],
+        left_out: &[Ipv4Net],
     ) -> Result<Option<Ipv4Addr>, KernelError> {
         routes::masquerades(destinations, left_out).await
     }
 
-    async fn routed_within(&self, destinations: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
+    async fn routed_within(&self, destinations: &[Ipv4Net]) -> Result<BTreeSet<Ipv4Net>, KernelError> {
         parts::routed_within(destinations).await
     }
 

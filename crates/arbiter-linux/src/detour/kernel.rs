@@ -2,9 +2,9 @@
 
 use super::host::DetourHost;
 use super::routes::DetourRoutes;
-use crate::route::Net;
 use arbiter_core::destination::Destination;
 use arbiter_core::planted::{Bug, planted};
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(super) struct Kernel {
     /// Why this gateway can make no detour.
     pub makes_none: Option<String>,
     /// The destinations for which the link is not prepared. They take no detour, and prevent no other one.
-    pub left_out: Vec<Net>,
+    pub left_out: Vec<Ipv4Net>,
     /// Why the detours of others through it would be lost.
     loses: Option<String>,
     /// The newest host to which a connection was masqueraded, and when.
@@ -32,7 +32,7 @@ pub(super) struct Kernel {
     host: Box<dyn DetourHost>,
 }
 
-pub(super) fn networks<'a>(destinations: impl IntoIterator<Item = &'a Destination>) -> Vec<Net> {
+pub(super) fn networks<'a>(destinations: impl IntoIterator<Item = &'a Destination>) -> Vec<Ipv4Net> {
     destinations.into_iter().filter_map(Destination::ipv4).collect()
 }
 
@@ -53,12 +53,12 @@ impl Kernel {
     }
 
     /// `reached`: the destinations for which a tunnel of this gateway works.
-    pub async fn look(&mut self, destinations: &[Net], reached: &[Net]) {
+    pub async fn look(&mut self, destinations: &[Ipv4Net], reached: &[Ipv4Net]) {
         let ready = self.check(destinations).await;
         // If nothing is ready, other gateways must learn of all that would be lost here.
-        let is_left_out = |it: &Net| ready.as_ref().is_ok_and(|ready| !ready.contains(it));
+        let is_left_out = |it: &Ipv4Net| ready.as_ref().is_ok_and(|ready| !ready.contains(it));
         self.left_out = destinations.iter().copied().filter(is_left_out).collect();
-        let reached: Vec<Net> = reached.iter().copied().filter(|it| !is_left_out(it)).collect();
+        let reached: Vec<Ipv4Net> = reached.iter().copied().filter(|it| !is_left_out(it)).collect();
         self.loses = self.host.check_own_tunnels(&reached).await.err();
         self.makes_none = ready.err();
         match self.host.present_detours().await {
@@ -72,7 +72,7 @@ impl Kernel {
         }
     }
 
-    async fn check(&self, destinations: &[Net]) -> Result<Vec<Net>, String> {
+    async fn check(&self, destinations: &[Ipv4Net]) -> Result<Vec<Ipv4Net>, String> {
         if destinations.is_empty() {
             return Err("no route can take a detour: it needs an IPv4 network that does not contain the VPC"
                 .to_owned());
@@ -81,7 +81,7 @@ impl Kernel {
         self.host.check_link(destinations, own).await
     }
 
-    pub async fn read_connections(&mut self, destinations: &[Net]) {
+    pub async fn read_connections(&mut self, destinations: &[Ipv4Net]) {
         self.connections_read = Some(Instant::now());
         match self.host.masquerades(destinations, &self.left_out).await {
             Ok(found) => self.masqueraded = found.map(|host| (host, Instant::now())).or(self.masqueraded),
@@ -105,13 +105,13 @@ impl Kernel {
     }
 
     /// The parts of these destinations to which the kernel has routes.
-    pub async fn routed_within(&mut self, destinations: &[Net]) -> BTreeSet<Destination> {
+    pub async fn routed_within(&mut self, destinations: &[Ipv4Net]) -> BTreeSet<Destination> {
         let routed = self
             .host
             .routed_within(destinations)
             .await
             .inspect_err(|error| self.makes_none = Some(error.to_string()));
-        routed.into_iter().flatten().filter_map(Destination::of_ipv4).collect()
+        routed.into_iter().flatten().map(Destination::from).collect()
     }
 
     /// No detour stays without its guard.

@@ -4,8 +4,8 @@ use super::routes::DETOURS_TABLE;
 use crate::kernel::KernelError;
 use crate::netlink::tables::{self, Routes};
 use crate::netlink::{rules, run};
-use crate::route::{Net, contains};
 use crate::ways::{Arrival, LINK, has_peers, samples};
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -20,18 +20,18 @@ const PARTS_MAX: usize = 1_000;
 ///
 /// # Errors
 /// They can't be read, or are too many.
-pub async fn routed_within(destinations: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
+pub async fn routed_within(destinations: &[Ipv4Net]) -> Result<BTreeSet<Ipv4Net>, KernelError> {
     let destinations = destinations.to_vec();
     run("reading the kernel's routes", move || read_routed_within(&destinations)).await
 }
 
-pub(super) fn read_routed_within(destinations: &[Net]) -> io::Result<BTreeSet<Net>> {
+pub(super) fn read_routed_within(destinations: &[Ipv4Net]) -> io::Result<BTreeSet<Ipv4Net>> {
     let mut parts = named_within(destinations)?;
     let Some(from_vpc) = Arrival::from_vpc()? else { return Ok(parts) };
 
     for &whole in destinations {
-        let inside: Vec<Net> =
-            parts.iter().copied().filter(|part| *part != whole && contains(whole, *part)).collect();
+        let inside: Vec<Ipv4Net> =
+            parts.iter().copied().filter(|part| *part != whole && whole.contains(part)).collect();
         if inside.is_empty() {
             continue;
         }
@@ -45,10 +45,10 @@ pub(super) fn read_routed_within(destinations: &[Net]) -> io::Result<BTreeSet<Ne
     Ok(parts)
 }
 
-fn named_within(destinations: &[Net]) -> io::Result<BTreeSet<Net>> {
+fn named_within(destinations: &[Ipv4Net]) -> io::Result<BTreeSet<Ipv4Net>> {
     let rules = rules::read_all()?;
     let of_others = rules.iter().filter(|rule| rule.from_interface.as_deref() != Some(LINK));
-    let mut parts: BTreeSet<Net> = of_others.filter_map(|rule| rule.to).collect();
+    let mut parts: BTreeSet<Ipv4Net> = of_others.filter_map(|rule| rule.to).collect();
     parts.retain(|part| is_within(destinations, *part));
 
     tables::each(Routes::All, |route| {
@@ -66,12 +66,12 @@ fn named_within(destinations: &[Net]) -> io::Result<BTreeSet<Net>> {
     Ok(parts)
 }
 
-fn is_within(destinations: &[Net], part: Net) -> bool {
-    destinations.iter().any(|whole| contains(*whole, part))
+fn is_within(destinations: &[Ipv4Net], part: Ipv4Net) -> bool {
+    destinations.iter().any(|whole| whole.contains(&part))
 }
 
 /// The interface through which packets from the link reach this network, if it is that of a single tunnel.
-fn only_tunnel(network: Net, from_vpc: &Arrival) -> io::Result<Option<String>> {
+fn only_tunnel(network: Ipv4Net, from_vpc: &Arrival) -> io::Result<Option<String>> {
     let from_link = Arrival::from_link(Some(from_vpc));
     let [one, other] = samples(network);
 

@@ -6,8 +6,8 @@ use crate::netlink::rules::{self, Rule};
 use crate::netlink::tables::{self, Routes};
 use crate::netlink::way::Way;
 use crate::netlink::{interface, run};
-use crate::route::{Net, contains};
 use crate::ways::{Arrival, LINK, own_way, samples};
+use ipnet::Ipv4Net;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,7 +19,7 @@ const ASKING: &str = "asking the kernel for the ways of packets";
 ///
 /// # Errors
 /// It does not. The text says what is missing.
-pub async fn check_own_tunnels(destinations: &[Net]) -> Result<(), String> {
+pub async fn check_own_tunnels(destinations: &[Ipv4Net]) -> Result<(), String> {
     let destinations = destinations.to_vec();
     let asked = run(ASKING, move || {
         for destination in destinations {
@@ -32,7 +32,7 @@ pub async fn check_own_tunnels(destinations: &[Net]) -> Result<(), String> {
     asked.await.map_err(|error| error.to_string())?
 }
 
-fn why_lost_from_link(destination: Net) -> io::Result<Option<String>> {
+fn why_lost_from_link(destination: Ipv4Net) -> io::Result<Option<String>> {
     let from_vpc = Arrival::from_vpc()?;
     let from_link = Arrival::from_link(from_vpc.as_ref());
 
@@ -47,9 +47,8 @@ fn why_lost_from_link(destination: Net) -> io::Result<Option<String>> {
         (Some(_), _) => return Ok(None),
     };
 
-    let (address, length) = destination;
     Ok(Some(format!(
-        "no route leads packets for {address}/{length} from the link into a tunnel, so the detours of other gateways would end here: {instead}"
+        "no route leads packets for {destination} from the link into a tunnel, so the detours of other gateways would end here: {instead}"
     )))
 }
 
@@ -58,13 +57,13 @@ fn why_lost_from_link(destination: Net) -> io::Result<Option<String>> {
 ///
 /// # Errors
 /// There is none. The text says what is missing.
-pub async fn check_link(destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
+pub async fn check_link(destinations: &[Ipv4Net], own: Option<Ipv4Addr>) -> Result<Vec<Ipv4Net>, String> {
     interface(LINK).map_err(|error| error.to_string())?;
     let destinations = destinations.to_vec();
     run(ASKING, move || ready_among(&destinations, own)).await.map_err(|error| error.to_string())?
 }
 
-fn ready_among(destinations: &[Net], own: Option<Ipv4Addr>) -> io::Result<Result<Vec<Net>, String>> {
+fn ready_among(destinations: &[Ipv4Net], own: Option<Ipv4Addr>) -> io::Result<Result<Vec<Ipv4Net>, String>> {
     if let Some(why) = why_pings_miss_the_link()? {
         return Ok(Err(why));
     }
@@ -95,13 +94,13 @@ fn why_pings_miss_the_link() -> io::Result<Option<String>> {
         }
         Ok(())
     })?;
-    let Some((address, length)) = network else { return Ok(None) };
+    let Some(network) = network else { return Ok(None) };
 
-    let [neighbour, _] = samples((address, length));
+    let [neighbour, _] = samples(network);
     Ok(match own_way(neighbour.into(), None)? {
         Way::Leaves { interface, table, .. } if interface != LINK => Some(format!(
             "table {table} sends the link's pings through {interface}. Add an earlier rule: \
-             `ip rule add pref 4 to {address}/{length} lookup main`"
+             `ip rule add pref 4 to {network} lookup main`"
         )),
         _ => None,
     })
@@ -113,26 +112,25 @@ struct Host {
     from_vpc: Option<Arrival>,
     own: Option<Ipv4Addr>,
     /// The routes within each network that a rule for the link names.
-    routed: BTreeMap<Net, BTreeSet<Net>>,
+    routed: BTreeMap<Ipv4Net, BTreeSet<Ipv4Net>>,
 }
 
 impl Host {
     /// Why this destination can take no detour.
-    fn obstacle(&mut self, destination: Net) -> io::Result<Option<String>> {
+    fn obstacle(&mut self, destination: Ipv4Net) -> io::Result<Option<String>> {
         let named = match is_ready(&self.rules, destination, self.own) {
             Ok(named) => named,
             Err(why) => return Ok(Some(why)),
         };
 
-        let (address, length) = destination;
         if self.has_another_way(destination, named)? {
             return Ok(Some(format!(
-                "{address}/{length} has a route of its own, and no routing rule for the link names it"
+                "{destination} has a route of its own, and no routing rule for the link names it"
             )));
         }
         Ok(self.earlier_rule(destination)?.map(|priority| {
             format!(
-                "the routing rule {priority} takes the packets for {address}/{length} before they can take a detour. \
+                "the routing rule {priority} takes the packets for {destination} before they can take a detour. \
                  Give the link's rules lower numbers"
             )
         }))
@@ -140,18 +138,18 @@ impl Host {
 
     /// Whether a part of the network that a rule names has a route of its own. Over the link, its packets would enter the tunnel of the
     /// whole.
-    fn has_another_way(&mut self, part: Net, named: Option<Net>) -> io::Result<bool> {
+    fn has_another_way(&mut self, part: Ipv4Net, named: Option<Ipv4Net>) -> io::Result<bool> {
         let Some(whole) = named.filter(|named| *named != part) else { return Ok(false) };
         let routed = match self.routed.entry(whole) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(read_routed_within(&[whole])?),
         };
-        Ok(routed.iter().any(|route| *route != whole && contains(*route, part)))
+        Ok(routed.iter().any(|route| *route != whole && route.contains(&part)))
     }
 
     /// The priority of the rule by which the kernel forwards to this destination, if it comes before that of the detours. This only warns
     /// in advance: when a detour is set, the kernel is asked whether packets take it.
-    fn earlier_rule(&self, destination: Net) -> io::Result<Option<u32>> {
+    fn earlier_rule(&self, destination: Ipv4Net) -> io::Result<Option<u32>> {
         let Some(from_vpc) = &self.from_vpc else { return Ok(None) };
         let Way::Leaves { table, .. } = from_vpc.way_into(destination)? else { return Ok(None) };
 
@@ -163,24 +161,21 @@ impl Host {
 }
 
 /// Returns the network that the refusing rule names.
-fn is_ready(rules: &[Rule], destination: Net, own: Option<Ipv4Addr>) -> Result<Option<Net>, String> {
+fn is_ready(rules: &[Rule], destination: Ipv4Net, own: Option<Ipv4Addr>) -> Result<Option<Ipv4Net>, String> {
     let leaves = rules.iter().find(|rule| rule.table == Some(DETOURS_TABLE));
     let leaves = leaves.ok_or_else(|| format!("no routing rule uses the table {DETOURS_TABLE}"))?;
-    let refuses = |rule: &&Rule, network: Net| {
+    let refuses = |rule: &&Rule, network: Ipv4Net| {
         rule.refuses && rule.from_interface.as_deref() == Some(LINK) && rule.covers(network)
     };
     // Before a packet leaves over the link, the reverse path filter looks up the return path to its sender, as if the answer came over the link.
-    if own.is_some_and(|own| rules.iter().any(|rule| refuses(&rule, (own, 32)))) {
+    if own.is_some_and(|own| rules.iter().any(|rule| refuses(&rule, own.into()))) {
         let why = "a routing rule also refuses packets for the VPC that come over the link, and so the kernel drops each detour. \
                    Let it name the site's networks";
         return Err(why.to_owned());
     }
     match rules.iter().find(|rule| refuses(rule, destination)) {
         Some(refuses) if refuses.priority < leaves.priority => Ok(refuses.to),
-        _ => {
-            let (address, length) = destination;
-            Err(format!("no routing rule refuses packets for {address}/{length} that come over the link"))
-        }
+        _ => Err(format!("no routing rule refuses packets for {destination} that come over the link")),
     }
 }
 
@@ -189,7 +184,7 @@ mod tests {
     use super::*;
     use arbiter_core::rules::proves;
 
-    const SITE: Net = (Ipv4Addr::new(10, 10, 0, 0), 16);
+    const SITE: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 10, 0, 0), 16);
 
     #[test]
     fn a_detour_needs_a_rule_that_refuses_what_comes_over_the_link() {
@@ -209,7 +204,7 @@ mod tests {
         };
         assert_eq!(check(&[&refuses, &leaves], SITE), Ok(Some(SITE)));
         assert_eq!(
-            check(&[&refuses, &leaves], ([10, 10, 4, 0].into(), 24)),
+            check(&[&refuses, &leaves], Ipv4Net::new_assert([10, 10, 4, 0].into(), 24)),
             Ok(Some(SITE)),
             "a part of the site"
         );
@@ -218,8 +213,8 @@ mod tests {
             (vec![&leaves], SITE),
             (vec![&leaves, &Rule { priority: 93, ..refuses.clone() }], SITE),
             (vec![&leaves, &Rule { from_interface: None, ..refuses.clone() }], SITE),
-            (vec![&leaves, &refuses], ([10, 11, 0, 0].into(), 16)),
-            (vec![&leaves, &refuses], ([10, 0, 0, 0].into(), 8)),
+            (vec![&leaves, &refuses], Ipv4Net::new_assert([10, 11, 0, 0].into(), 16)),
+            (vec![&leaves, &refuses], Ipv4Net::new_assert([10, 0, 0, 0].into(), 8)),
         ] {
             let refused = check(&rules, destination).unwrap_err();
             assert!(refused.contains("over the link"), "{refused}");

@@ -15,8 +15,9 @@ use crate::kernel::{Kernel, KernelError};
 use crate::netlink::tables::{self, Routes, Throw};
 use crate::netlink::way::Way;
 use crate::netlink::{Netlink, connections, run};
-use crate::route::{KernelRoute, Net, PROTOCOL, contains};
+use crate::route::{KernelRoute, PROTOCOL};
 use crate::ways::{Arrival, LINK, WITHOUT_DETOUR, samples};
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
@@ -28,12 +29,12 @@ pub const DETOURS_TABLE: u32 = 7_400;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DetourRoutes {
     /// For each destination, the address of another gateway on the link.
-    pub through: BTreeMap<Net, Ipv4Addr>,
+    pub through: BTreeMap<Ipv4Net, Ipv4Addr>,
     /// Parts of these destinations that take no detour.
-    pub spared: BTreeSet<Net>,
+    pub spared: BTreeSet<Ipv4Net>,
 }
 
-fn route(destination: Net, via: Ipv4Addr) -> KernelRoute {
+fn route(destination: Ipv4Net, via: Ipv4Addr) -> KernelRoute {
     KernelRoute {
         table: DETOURS_TABLE,
         destination,
@@ -54,7 +55,7 @@ pub async fn present_detours() -> Result<DetourRoutes, KernelError> {
     Ok(DetourRoutes { through, spared: run("reading the table of detours", read_spared).await? })
 }
 
-fn read_spared() -> io::Result<BTreeSet<Net>> {
+fn read_spared() -> io::Result<BTreeSet<Ipv4Net>> {
     let mut spared = BTreeSet::new();
     tables::each(Routes::ThrowsOf(DETOURS_TABLE), |route| {
         if route.type_of_service != WITHOUT_DETOUR {
@@ -66,12 +67,12 @@ fn read_spared() -> io::Result<BTreeSet<Net>> {
 }
 
 /// Lets all packets for a part of a detour's destination pass the table.
-const fn for_all(destination: Net) -> Throw {
+const fn for_all(destination: Ipv4Net) -> Throw {
     Throw { table: DETOURS_TABLE, destination, type_of_service: 0 }
 }
 
 /// Lets the questions pass whether the gateway's own tunnel would take the packets.
-const fn for_questions(destination: Net) -> Throw {
+const fn for_questions(destination: Ipv4Net) -> Throw {
     Throw { table: DETOURS_TABLE, destination, type_of_service: WITHOUT_DETOUR }
 }
 
@@ -79,7 +80,7 @@ const fn for_questions(destination: Net) -> Throw {
 fn only_in<'a>(
     these: &'a DetourRoutes,
     others: &'a DetourRoutes,
-) -> impl Iterator<Item = (Net, Ipv4Addr)> + 'a {
+) -> impl Iterator<Item = (Ipv4Net, Ipv4Addr)> + 'a {
     let all = these.through.iter().map(|(destination, via)| (*destination, *via));
     all.filter(|(destination, via)| others.through.get(destination) != Some(via))
 }
@@ -120,7 +121,7 @@ fn check_taken(detours: &DetourRoutes) -> io::Result<()> {
     let Some(arrival) = Arrival::from_vpc()? else { return Ok(()) };
 
     for to in detours.through.keys().copied().flat_map(samples) {
-        if detours.spared.iter().any(|spared| contains(*spared, (to, 32))) {
+        if detours.spared.iter().any(|spared| spared.contains(&to)) {
             continue;
         }
         let instead = match arrival.way_with_detours(to)? {
@@ -139,10 +140,14 @@ fn check_taken(detours: &DetourRoutes) -> io::Result<()> {
 ///
 /// # Errors
 /// The kernel's connections can't be read.
-pub async fn masquerades(destinations: &[Net], left_out: &[Net]) -> Result<Option<Ipv4Addr>, KernelError> {
+pub async fn masquerades(
+    destinations: &[Ipv4Net],
+    left_out: &[Ipv4Net],
+) -> Result<Option<Ipv4Addr>, KernelError> {
     let (destinations, left_out) = (destinations.to_vec(), left_out.to_vec());
     // The most specific network decides.
-    let longest =
-        |networks: &[Net], host| networks.iter().filter(|it| contains(**it, (host, 32))).map(|it| it.1).max();
+    let longest = |networks: &[Ipv4Net], host: Ipv4Addr| {
+        networks.iter().filter(|network| network.contains(&host)).map(Ipv4Net::prefix_len).max()
+    };
     connections::translated(move |host| longest(&destinations, host) > longest(&left_out, host)).await
 }

@@ -95,9 +95,8 @@ impl DetourTask {
         let (policy, links) = (&snapshot.state.policy, self.pings.gateways());
         let at = |via| policy.gateways.iter().find(|it| (self.pings.link().address)(it.node) == Some(via));
         let present = self.kernel.present.through.iter();
-        let present: Detours = present
-            .filter_map(|(to, via)| Some((Destination::of_ipv4(*to)?, at(*via)?.id.clone())))
-            .collect();
+        let present: Detours =
+            present.filter_map(|(to, via)| Some((Destination::from(*to), at(*via)?.id.clone()))).collect();
         let mut taking = links.clone();
         taking.extend(taking_none(snapshot).map(|gateway| (gateway.clone(), Verdict::Down)));
         let mut wanted = detours(&self.inputs(snapshot, gateway, tunnels, &taking), &present);
@@ -124,13 +123,7 @@ impl DetourTask {
             .or_else(|| silent(snapshot, &links));
         let forwarded = self.pings.forwarded();
         let is_urgent = !wanted.is_empty() || tunnels.values().any(|tunnel| *tunnel != Tunnel::Works);
-        self.report(Detour {
-            through: wanted,
-            unnamed: 0,
-            problem,
-            takes_none: takes_none.is_some(),
-            forwarded,
-        });
+        self.report(Detour { through: wanted, problem, takes_none: takes_none.is_some(), forwarded });
         is_urgent
     }
 

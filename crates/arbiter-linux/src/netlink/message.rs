@@ -2,6 +2,7 @@
 
 use super::request::damaged;
 use crate::route::KernelRoute;
+use ipnet::Ipv4Net;
 use rtnetlink::RouteMessageBuilder;
 use rtnetlink::packet_core::{NlasIterator, Parseable, parse_u32};
 use rtnetlink::packet_route::route::{
@@ -23,7 +24,7 @@ const TABLE: u16 = 15;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
     pub table: u32,
-    pub destination: (Ipv4Addr, u8),
+    pub destination: Ipv4Net,
     pub protocol: u8,
     pub type_of_service: u8,
 }
@@ -41,7 +42,7 @@ pub(super) fn summary(message: &[u8]) -> Option<Summary> {
     let mut summary = Summary {
         table: u32::from(header.table),
         // A default route has no address.
-        destination: (Ipv4Addr::UNSPECIFIED, header.destination_prefix_length),
+        destination: Ipv4Net::new(Ipv4Addr::UNSPECIFIED, header.destination_prefix_length).ok()?,
         protocol: header.protocol.into(),
         type_of_service: header.tos,
     };
@@ -49,7 +50,10 @@ pub(super) fn summary(message: &[u8]) -> Option<Summary> {
         // The end of a notification may be cut off. The table and the destination come first.
         let Ok(attribute) = attribute else { break };
         match attribute.kind() {
-            DESTINATION => summary.destination.0 = <[u8; 4]>::try_from(attribute.value()).ok()?.into(),
+            DESTINATION => {
+                let address = <[u8; 4]>::try_from(attribute.value()).ok()?;
+                summary.destination = Ipv4Net::new(address.into(), header.destination_prefix_length).ok()?;
+            }
             TABLE => summary.table = parse_u32(attribute.value()).ok()?,
             _ => {}
         }
@@ -63,9 +67,11 @@ pub(super) fn read(message: &[u8]) -> io::Result<Option<KernelRoute>> {
     if message.header.kind != RouteType::Unicast {
         return Ok(None);
     }
+    let network =
+        |address| Ipv4Net::new(address, message.header.destination_prefix_length).map_err(io::Error::other);
     let mut route = KernelRoute {
         table: u32::from(message.header.table),
-        destination: (Ipv4Addr::UNSPECIFIED, message.header.destination_prefix_length),
+        destination: network(Ipv4Addr::UNSPECIFIED)?,
         via: None,
         dev: None,
         metric: 0,
@@ -73,7 +79,9 @@ pub(super) fn read(message: &[u8]) -> io::Result<Option<KernelRoute>> {
     };
     for attribute in &message.attributes {
         match attribute {
-            RouteAttribute::Destination(RouteAddress::Inet(address)) => route.destination.0 = *address,
+            RouteAttribute::Destination(RouteAddress::Inet(address)) => {
+                route.destination = network(*address)?
+            }
             RouteAttribute::Gateway(RouteAddress::Inet(address)) => route.via = Some(*address),
             // The interface may be gone by now, and the route with it.
             RouteAttribute::Oif(index) => route.dev = interface_name(*index).ok(),
@@ -87,10 +95,9 @@ pub(super) fn read(message: &[u8]) -> io::Result<Option<KernelRoute>> {
 
 /// Builds the message of a route.
 pub(super) fn write(route: &KernelRoute) -> io::Result<RouteMessage> {
-    let (address, length) = route.destination;
     let mut message = RouteMessageBuilder::<Ipv4Addr>::new()
         .table_id(route.table)
-        .destination_prefix(address, length)
+        .destination_prefix(route.destination.addr(), route.destination.prefix_len())
         .priority(route.metric)
         .protocol(RouteProtocol::from(route.protocol));
     if let Some(via) = route.via {

@@ -1,7 +1,7 @@
 //! The kernel's routing rules, as `ip rule` shows them.
 
 use super::request::{damaged, request};
-use crate::route::{Net, contains};
+use ipnet::Ipv4Net;
 use rtnetlink::packet_core::{NLM_F_DUMP, Parseable};
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::RouteNetlinkMessage::GetRule;
@@ -20,9 +20,9 @@ pub(crate) struct Rule {
     /// It applies only to packets from this interface.
     pub from_interface: Option<String>,
     /// It applies only to packets for this network.
-    pub to: Option<Net>,
+    pub to: Option<Ipv4Net>,
     /// It applies only to packets from this network.
-    pub from: Option<Net>,
+    pub from: Option<Ipv4Net>,
     /// It applies only to packets with this mark of a firewall.
     pub mark: Option<u32>,
 }
@@ -33,8 +33,8 @@ impl Rule {
     }
 
     /// Whether it applies to all packets for this network.
-    pub fn covers(&self, network: Net) -> bool {
-        self.to.is_none_or(|to| contains(to, network))
+    pub fn covers(&self, network: Ipv4Net) -> bool {
+        self.to.is_none_or(|to| to.contains(&network))
     }
 }
 
@@ -63,10 +63,10 @@ fn read(message: &RuleMessage) -> Rule {
             RuleAttribute::Table(table) if !refuses => rule.table = Some(*table),
             RuleAttribute::Iifname(name) => rule.from_interface = Some(name.clone()),
             RuleAttribute::Destination(IpAddr::V4(address)) => {
-                rule.to = Some((*address, message.header.dst_len));
+                rule.to = Ipv4Net::new(*address, message.header.dst_len).ok();
             }
             RuleAttribute::Source(IpAddr::V4(address)) => {
-                rule.from = Some((*address, message.header.src_len))
+                rule.from = Ipv4Net::new(*address, message.header.src_len).ok()
             }
             RuleAttribute::FwMark(mark) => rule.mark = Some(*mark),
             _ => {}

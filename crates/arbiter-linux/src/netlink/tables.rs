@@ -4,7 +4,8 @@ use super::message::{self, Summary, interface};
 use super::request::request;
 use super::run;
 use crate::kernel::KernelError;
-use crate::route::{Net, PROTOCOL};
+use crate::route::PROTOCOL;
+use ipnet::Ipv4Net;
 use rtnetlink::RouteMessageBuilder;
 use rtnetlink::packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE};
 use rtnetlink::packet_route::RouteNetlinkMessage::{DelRoute, GetRoute, NewRoute};
@@ -50,17 +51,18 @@ pub(crate) fn each(routes: Routes<'_>, mut take: impl FnMut(Summary) -> io::Resu
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Throw {
     pub table: u32,
-    pub destination: Net,
+    pub destination: Ipv4Net,
     /// 0 for all packets.
     pub type_of_service: u8,
 }
 
 /// Adds or removes it.
 pub(crate) async fn set_throw(throw: Throw, exists: bool) -> Result<(), KernelError> {
-    let Throw { table, destination: (address, length), type_of_service } = throw;
-    run(format!("changing throw {address}/{length} table {table}"), move || {
-        let route =
-            RouteMessageBuilder::<Ipv4Addr>::new().table_id(table).destination_prefix(address, length);
+    let Throw { table, destination, type_of_service } = throw;
+    run(format!("changing throw {destination} table {table}"), move || {
+        let route = RouteMessageBuilder::<Ipv4Addr>::new()
+            .table_id(table)
+            .destination_prefix(destination.addr(), destination.prefix_len());
         let mut route = route.kind(RouteType::Throw).priority(1).protocol(PROTOCOL.into()).build();
         route.header.tos = type_of_service;
 

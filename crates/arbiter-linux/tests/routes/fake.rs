@@ -2,6 +2,7 @@
 
 use arbiter_linux::{Changes, Kernel, KernelError, KernelRoute, PROTOCOL, Shadows};
 use async_trait::async_trait;
+use ipnet::Ipv4Net;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -46,7 +47,7 @@ impl FakeKernel {
 pub fn kernel_route(via: u8, metric: u32, protocol: u8) -> KernelRoute {
     KernelRoute {
         table: 254,
-        destination: ([172, 16, 3, 0].into(), 24),
+        destination: Ipv4Net::new_assert([172, 16, 3, 0].into(), 24),
         via: Some([10, 10, via, 100].into()),
         dev: None,
         metric,

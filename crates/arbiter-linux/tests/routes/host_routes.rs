@@ -8,6 +8,7 @@ use arbiter_core::rules::proves;
 use arbiter_core::state::{ClusterState, Pause};
 use arbiter_core::time::{LogMs, UnixMs};
 use arbiter_linux::{Fence, HostRoutes, SetRouteError};
+use ipnet::Ipv4Net;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -143,7 +144,10 @@ async fn a_move_reads_all_routes_only_if_another_program_has_changed_ours() {
 async fn old_routes_are_removed_and_those_to_other_networks_stay() {
     proves("kernel.others-untouched");
     let folder = tempfile::tempdir().unwrap();
-    let elsewhere = arbiter_linux::KernelRoute { destination: ([172, 16, 9, 0].into(), 24), ..ours(1) };
+    let elsewhere = arbiter_linux::KernelRoute {
+        destination: Ipv4Net::new_assert([172, 16, 9, 0].into(), 24),
+        ..ours(1)
+    };
     let old_metric = kernel_route(1, 7, arbiter_linux::PROTOCOL);
     let kernel = Arc::new(FakeKernel::with(vec![ours(1), old_metric, elsewhere.clone()]));
     host_routes(&kernel, folder.path()).carry_out(&state(2, 9), &route(1)).await.unwrap();

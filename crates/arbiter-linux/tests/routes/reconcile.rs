@@ -7,6 +7,7 @@ use arbiter_core::policy::{DriftAction, Policy};
 use arbiter_core::rules::proves;
 use arbiter_core::state::ClusterState;
 use arbiter_linux::{Fence, HostRoutes, reconcile};
+use ipnet::Ipv4Net;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -104,8 +105,10 @@ async fn a_large_table_is_read_rarely_and_sooner_after_a_change() {
     *kernel.slow.lock().unwrap() = Duration::from_millis(600);
     let shadow = async || host_routes.show(&policy()).await.routes[&route(1)].shadowed_by.clone();
     assert_eq!(shadow().await, None);
-    let part =
-        arbiter_linux::KernelRoute { destination: ([172, 16, 3, 128].into(), 25), ..kernel_route(1, 0, 4) };
+    let part = arbiter_linux::KernelRoute {
+        destination: Ipv4Net::new_assert([172, 16, 3, 128].into(), 25),
+        ..kernel_route(1, 0, 4)
+    };
     kernel.routes.lock().unwrap().push(part.clone());
     sleep(Duration::from_secs(13)).await;
     assert_eq!(shadow().await, None, "a read every 60 s");

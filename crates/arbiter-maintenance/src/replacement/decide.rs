@@ -1,6 +1,5 @@
 //! What follows from one look at a node's interface and address.
 
-use crate::compat;
 use arbiter_core::command::{HostFact, Operation, Record};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{Incarnation, InstanceId, NodeId};
@@ -31,7 +30,7 @@ impl Look {
 
 /// News about the instance of the recorded disk.
 pub(super) fn host(state: &ClusterState, node: NodeId, look: &Look) -> Option<Record> {
-    let disk = state.recorded_disk(node).filter(|_| compat::records_hosts(state))?;
+    let disk = state.recorded_disk(node)?;
     state.policy.interface_of(node)?;
     let known = state.host_of(node);
     let fact = match known.filter(|it| !it.is_terminated() && look.shows_terminated(&it.instance)) {
@@ -65,9 +64,6 @@ pub(super) fn successor(
             Err("its data directory is an old one, or a copy: move that away, and start with an empty one"
                 .to_owned())
         }
-        ShownDisk::Empty if !compat::records_hosts(state) => {
-            Err("some nodes run an older version".to_owned())
-        }
         ShownDisk::Empty => {
             state.replaceable(node)?;
             let instance = look
@@ -85,7 +81,7 @@ pub(super) fn gateway(
     look: &Look,
     is_followed: bool,
 ) -> Option<Operation> {
-    let gateway = state.policy.gateway_of_node(node).filter(|_| compat::allows_missing_instances(state))?;
+    let gateway = state.policy.gateway_of_node(node)?;
     let has_ended = |it: &InstanceId| {
         look.shows_terminated(it) || state.host_of(node).is_some_and(|host| host.terminated.contains(it))
     };

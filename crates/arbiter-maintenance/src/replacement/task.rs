@@ -2,7 +2,6 @@
 
 use super::decide::{self, Look};
 use super::schedule::{LOOK_EVERY, Schedule};
-use crate::compat;
 use arbiter_control::provider::ProviderError;
 use arbiter_control::{Answer, AskError, Control};
 use arbiter_core::command::Applied;
@@ -128,7 +127,7 @@ impl Task {
     fn is_in_doubt(&self, state: &ClusterState, node: NodeId) -> bool {
         let host = state.host_of(node);
         let gateway = state.policy.machine_of_node(node);
-        let can_be_known = compat::records_hosts(state) && state.policy.interface_of(node).is_some();
+        let can_be_known = state.policy.interface_of(node).is_some();
         let is_outdated = |it: &Gateway| {
             !it.has_instance() || host.is_some_and(|host| host.terminated.contains(&it.instance))
         };

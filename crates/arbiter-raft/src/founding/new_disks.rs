@@ -16,12 +16,7 @@ impl NewDisks {
     pub fn among(settings: &Settings, own: Incarnation, answers: &Answers) -> Self {
         let of_peer = |(peer, answer): (&NodeId, &Result<FormationReply, String>)| {
             let reply = answer.as_ref().ok().filter(|reply| reply.state() == FormationState::Empty)?;
-            // Older versions name nobody. They accept the first node of their file.
-            let named = match reply.founder {
-                0 => settings.members.first()?.id,
-                founder => NodeId(founder),
-            };
-            Some((*peer, (Incarnation(reply.header.as_ref()?.incarnation), named)))
+            Some((*peer, (Incarnation(reply.header.as_ref()?.incarnation), NodeId(reply.founder))))
         };
         let own = (settings.node, (own, settings.founder()));
         Self { disks: answers.iter().filter_map(of_peer).chain([own]).collect() }

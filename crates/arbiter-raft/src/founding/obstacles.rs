@@ -97,7 +97,7 @@ pub(super) fn of_founding(
         }
         // A new disk accepts the record only if it is in it, and of the node that it names.
         let is_recorded = identity.founders.get(&peer).is_none_or(|disk| disk.0 == header.incarnation);
-        let accepts = reply.founder == 0 || founder.is_none_or(|founder| founder.0 == reply.founder);
+        let accepts = founder.is_none_or(|founder| founder.0 == reply.founder);
         if !(is_recorded && accepts) {
             unwilling.insert(peer);
         }

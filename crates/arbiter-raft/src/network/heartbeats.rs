@@ -62,7 +62,7 @@ impl Heartbeats {
         if let Some(reply) = self.send_on_stream(&mut client, &heartbeat).await {
             return Ok(reply);
         }
-        // Also after a stream has failed: the peer may have restarted long ago, even as an older version. Raft allows a message to arrive
+        // Also after a stream has failed: the peer may have restarted long ago. Raft allows a message to arrive
         // twice, and if the peer has refused it, this call gets the reason.
         let mut request = Request::new(heartbeat.request.unwrap_or_default());
         request.set_timeout(deadline.saturating_sub(began.elapsed()));

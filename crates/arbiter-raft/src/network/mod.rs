@@ -2,6 +2,7 @@
 
 mod client;
 mod deadline;
+mod entries;
 mod grpc;
 mod heartbeats;
 mod last_contact;

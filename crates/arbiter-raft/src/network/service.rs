@@ -1,10 +1,10 @@
 //! The server side: answers the calls of peers.
 
+use super::entries::check_no_gap;
 use super::messages::{AppendReply, Chunk, ChunkReply, ChunkTaken};
 use super::snapshot::Received;
 use super::{Answer, Call, WireError, payload};
 use crate::admission::Refused;
-use crate::compat;
 use crate::confirm::read_index;
 use crate::leaderless::hears_no_leader;
 use crate::node::Inner;
@@ -14,8 +14,8 @@ use crate::settings::QUESTION_TIMEOUT;
 use crate::types::{TypeConfig, Vote, log_id_from_wire, log_id_to_wire};
 use crate::view::Standing;
 use arbiter_core::command::{Applied, Command, Proposal, Refusal};
-use arbiter_core::compat::feature::RULES_VERSION;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
+use arbiter_core::state::RULES_VERSION;
 use arbiter_proto::v1::{
     Admission, AdmitReply, AdmitRequest, CallElectionReply, CallElectionRequest, FormationReply,
     FormationRequest, FormationState, FoundReply, FoundRequest, LastEntry, PeerHeader, PeerReply,
@@ -118,7 +118,7 @@ async fn answer(node: &Inner, call: Call) -> Result<Answer, WireError> {
 async fn append_entries(node: &Inner, request: &PeerRequest) -> Result<Answer, WireError> {
     let (from, message): (_, AppendEntriesRequest<TypeConfig>) = decode_request(node, request)?;
     check_not_deposed(node, &message.vote)?;
-    compat::check_no_gap(&message).map_err(WireError::Refused)?;
+    check_no_gap(&message).map_err(WireError::Refused)?;
 
     let (last, committed) = (message.last_log_id(), message.leader_commit);
     let reply = AppendReply::new(node.raft.append_entries(message).await.map_err(raft_error)?, last);
@@ -130,13 +130,12 @@ async fn append_entries(node: &Inner, request: &PeerRequest) -> Result<Answer, W
 }
 
 async fn vote(node: &Inner, request: &PeerRequest) -> Result<Answer, WireError> {
-    let (from, mut message): (_, VoteRequest<TypeConfig>) = decode_request(node, request)?;
+    let (from, message): (_, VoteRequest<TypeConfig>) = decode_request(node, request)?;
     check_not_deposed(node, &message.vote)?;
     if !node.admission.identity().is_admitted_in(message.last_log_id) {
         let denied = VoteResponse::<TypeConfig>::new(node.raft.status().vote, None, false);
         return encode_reply(node, from, &denied);
     }
-    compat::mark_request_of_successor(node, &mut message);
 
     let term = message.vote.leader_id.term;
     let reply = node.votes.in_turn(from, term, node.raft.vote(message)).await;
@@ -246,8 +245,7 @@ fn formation(node: &Inner, request: &FormationRequest) -> Result<Answer, WireErr
         FormationState::Formed
     } else if matches!(*node.standing.borrow(), Standing::Refused { .. }) {
         FormationState::Refused
-    } else if pristine && node.settings.may_found && (request.founder != 0 || header.sender == founder) {
-        // An older version takes this answer for a promise to let it found the cluster.
+    } else if pristine && node.settings.may_found {
         FormationState::Empty
     } else {
         FormationState::Unspecified

@@ -14,6 +14,7 @@ use crate::network::{
     Dial, GrpcService, GrpcWire, LastContact, Network, PeerService, VoteQueue, Wire, plain,
 };
 use crate::propose::PROPOSALS_LIMIT;
+use crate::raised_rules;
 use crate::rollback::DiskHistory;
 use crate::settings::{Environment, Settings, system_random, system_wall_ms};
 use crate::store::{OpenStoreError, SledStore, StoreError};
@@ -159,6 +160,7 @@ impl RaftNode {
         tasks.start("view of Raft", view_task);
         tasks.start("tests of a slow disk", disk.probe_while_slow());
         tasks.start("watch for hung writes", disk.fail_hung_writes());
+        tasks.start("snapshots of new rules", raised_rules::take_snapshots(raft.clone(), state.clone()));
         let disk: OpenDisk = Arc::new(Mutex::new(Some((disk, log))));
         let inner = Arc::new(Inner {
             elections: AtomicBool::new(settings.elections),

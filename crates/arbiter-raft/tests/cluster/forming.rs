@@ -2,8 +2,8 @@
 
 use crate::found_alone::found_alone;
 use crate::harness::Cluster;
-use arbiter_core::compat::feature::RULES_VERSION;
 use arbiter_core::ids::{Incarnation, NodeId};
+use arbiter_core::state::RULES_VERSION;
 use arbiter_raft::{OpenError, RaftNode, Standing};
 use std::collections::BTreeMap;
 

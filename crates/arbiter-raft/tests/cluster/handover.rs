@@ -75,15 +75,6 @@ async fn leadership_transfer_among_seven_voters_during_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leader_votes_for_a_successor_of_a_released_version() {
-    let (cluster, leader, successor) = formed(3).await;
-    let term = cluster.view(leader).term;
-    cluster.links.ask_for_votes_as_released();
-    cluster.node(leader).handover_to(NodeId(successor)).await.unwrap();
-    assert_eq!(cluster.view(leader).term.0, term.0 + 1, "the first election is enough");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_successor_calls_no_election_leads_again() {
     let (cluster, leader, successor) = formed(3).await;
     let term = cluster.view(leader).term;

@@ -38,7 +38,8 @@ pub struct Links {
     admissions: Arc<Mutex<BTreeMap<u64, u64>>>,
     no_votes: Arc<AtomicBool>,
     no_transfers: Arc<AtomicBool>,
-    as_released: Arc<AtomicBool>,
+    /// The newest rules that the nodes say they know.
+    claimed_rules: Arc<Mutex<Option<u32>>>,
     /// The node that gets no entries and no snapshots; 0 for none.
     no_log_for: Arc<AtomicU64>,
     /// The node that gets nothing after its next snapshot; 0 for none.
@@ -69,9 +70,9 @@ impl Links {
         self.no_transfers.store(true, Ordering::SeqCst);
     }
 
-    /// Lets candidates ask for votes as released versions do: they don't say that the leader has chosen them.
-    pub fn ask_for_votes_as_released(&self) {
-        self.as_released.store(true, Ordering::SeqCst);
+    /// Lets all nodes answer like a release with these rules, until [`Links::heal`].
+    pub fn claim_rules(&self, version: u32) {
+        *self.claimed_rules.lock().unwrap() = Some(version);
     }
 
     /// Drops all entries and snapshots to this node until [`Links::heal`].
@@ -113,6 +114,7 @@ impl Links {
     pub fn heal(&self) {
         self.no_log_for.store(0, Ordering::SeqCst);
         *self.lost_word.lock().unwrap() = None;
+        *self.claimed_rules.lock().unwrap() = None;
         self.cut.lock().unwrap().clear();
     }
 
@@ -138,16 +140,9 @@ impl Wire for TestNetwork {
         &self,
         to: NodeId,
         address: Option<&str>,
-        mut call: Call,
+        call: Call,
         deadline: Duration,
     ) -> Result<Answer, WireError> {
-        if let Call::Vote(request) = &mut call
-            && self.links.as_released.load(Ordering::SeqCst)
-        {
-            let mut message: serde_json::Value = serde_json::from_slice(&request.payload).unwrap();
-            message.as_object_mut().unwrap().remove("leadership_transfer_from").unwrap();
-            request.payload = message.to_string().into_bytes();
-        }
         if matches!(call, Call::Admit(_)) {
             *self.links.admissions.lock().unwrap().entry(self.me).or_default() += 1;
         }
@@ -165,12 +160,17 @@ impl Wire for TestNetwork {
         if matches!(call, Call::InstallSnapshot(_)) {
             self.links.note_snapshot_for(to.0);
         }
-        let answer = if lost || self.links.cut.lock().unwrap().contains(&(self.me, to.0)) {
+        let mut answer = if lost || self.links.cut.lock().unwrap().contains(&(self.me, to.0)) {
             tokio::time::sleep(deadline).await;
             Err(WireError::Timeout(deadline))
         } else {
             self.wire.call(to, address, call, deadline).await
         };
+        if let (Ok(Answer::Formation(reply)), Some(version)) =
+            (&mut answer, *self.links.claimed_rules.lock().unwrap())
+        {
+            reply.rules_supported = version;
+        }
         if asks {
             *self.links.queries.lock().unwrap().entry(self.me).or_default() += 1;
         }

@@ -14,4 +14,5 @@ mod members;
 mod recovery;
 mod restored;
 mod slow_link;
+mod upgraded;
 mod wiped;

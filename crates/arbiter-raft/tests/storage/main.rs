@@ -18,6 +18,7 @@ mod folder;
 mod newer;
 mod node;
 mod power_cut;
+mod recorded;
 mod script;
 mod sigkill;
 mod stores;

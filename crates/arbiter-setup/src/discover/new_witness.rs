@@ -3,6 +3,7 @@
 use super::found::{Gateway, Witness};
 use arbiter_core::policy::Target;
 use arbiter_ec2::{Ec2, VpcSubnet, VpcTable};
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
@@ -51,11 +52,9 @@ fn suitable<'a>(subnets: &'a [VpcSubnet], tables: &[VpcTable], gateways: &[Gatew
     ranked.into_iter().map(|(_, subnet)| subnet).collect()
 }
 
-fn free_address((first, prefix_len): (Ipv4Addr, u8), used: &BTreeSet<Ipv4Addr>) -> Option<Ipv4Addr> {
-    let last = u32::from(first) | u32::MAX.checked_shr(prefix_len.into())?;
-    (u32::from(first).checked_add(RESERVED)?..last)
-        .map(Ipv4Addr::from)
-        .find(|address| !used.contains(address))
+fn free_address(network: Ipv4Net, used: &BTreeSet<Ipv4Addr>) -> Option<Ipv4Addr> {
+    let first = network.network().to_bits().checked_add(RESERVED)?;
+    (first..network.broadcast().to_bits()).map(Ipv4Addr::from).find(|address| !used.contains(address))
 }
 
 #[cfg(test)]
@@ -65,7 +64,9 @@ mod tests {
     #[test]
     fn no_address_that_aws_keeps_is_free() {
         let host = |last| Ipv4Addr::new(172, 16, 5, last);
-        let free = |used: std::ops::Range<u8>| free_address((host(16), 28), &used.map(host).collect());
+        let free = |used: std::ops::Range<u8>| {
+            free_address(Ipv4Net::new_assert(host(16), 28), &used.map(host).collect())
+        };
         assert_eq!([free(0..0), free(20..30), free(20..31)], [Some(host(20)), Some(host(30)), None]);
     }
 }

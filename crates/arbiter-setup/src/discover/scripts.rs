@@ -52,7 +52,7 @@ impl Script {
         ensure!(size <= BYTES_MAX, "{file} has {size} bytes: is it a monitor script?");
         let bytes = std::fs::read(path).with_context(|| format!("can't read {file}"))?;
         // Comments may have any encoding. The settings are ASCII.
-        let text = arbiter_config::decode(bytes.clone());
+        let text = arbiter_config::decode(&bytes);
         Self::read(&file, &text.unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned()))
     }
 

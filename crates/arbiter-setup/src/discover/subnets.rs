@@ -9,6 +9,6 @@ pub(super) fn add(found: &mut Found, tables: &[VpcTable], subnets: &[VpcSubnet])
         let own = subnets
             .iter()
             .filter(|subnet| subnet.table_among(tables).is_some_and(|table| table.id == route.table));
-        route.networks = own.filter_map(|subnet| Destination::of_ipv4(subnet.network)).collect();
+        route.networks = own.map(|subnet| Destination::from(subnet.network)).collect();
     }
 }

@@ -571,7 +571,7 @@ fn with_two_as_numbers_each_route_announces_the_subnets_of_its_table() {
     let subnets = [3, 4].map(|n| VpcSubnet {
         id: format!("subnet-{n}"),
         zone: String::new(),
-        network: ([172, 16, n, 0].into(), 24),
+        network: format!("172.16.{n}.0/24").parse().unwrap(),
     });
 
     let mut found = seen.found(&Wanted::default()).unwrap();

@@ -80,7 +80,7 @@ pub(super) fn render(policy: &Policy, nodes: &[Config]) -> anyhow::Result<String
         .routes
         .iter()
         .filter_map(Route::network)
-        .filter(|it| it.ipv4().is_some_and(|(first, _)| first.is_private()));
+        .filter(|it| it.ipv4().is_some_and(|network| network.addr().is_private()));
 
     Ok(format!(
         "\

@@ -5,7 +5,8 @@
 //! be back before the routers know it.
 
 use crate::tunnels::Tunnel;
-use arbiter_config::{Ipv4Net, Returned};
+use arbiter_config::Returned;
+use ipnet::Ipv4Net;
 
 /// The metric of the preferred tunnel while it works. It is the default of a Cisco router. Each further tunnel has one more.
 pub(super) const METRIC: usize = 20;
@@ -48,7 +49,9 @@ pub(super) fn of(tunnel: &Tunnel, when: When) -> Vec<Announcement> {
         let networks = match (route.kind, when) {
             // OSPF takes a route back at once, but holds a new metric back for up to 5 s (MinLSInterval of RFC 2328). So the routes
             // that come and go are the halves, and the last resort never changes.
-            (Returned::Subnet, When::TunnelWorks) => route.network.halves().into_iter().flatten().collect(),
+            (Returned::Subnet, When::TunnelWorks) => {
+                route.network.subnets(route.network.prefix_len() + 1).into_iter().flatten().collect()
+            }
             // People must reach a gateway whose tunnel is dead.
             (Returned::Gateway, When::Always) => Vec::new(),
             // The halves of the VPC would win against another line to it, such as Direct Connect.

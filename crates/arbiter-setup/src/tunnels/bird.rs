@@ -13,7 +13,7 @@ use crate::tunnels::bgp::{self, Router};
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
 use crate::tunnels::tunnel::Host;
-use arbiter_config::Ipv4Net;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -113,7 +113,7 @@ fn lines(tunnel: &Tunnel, when: When) -> String {
 }
 
 fn line(tunnel: &Tunnel, route: Announcement) -> String {
-    let gateway = tunnel.gateway.inside.address;
+    let gateway = tunnel.gateway.inside.addr();
     let (target, best) = match route.when {
         When::TunnelWorks => (format!("via {gateway} bfd"), PREFERENCE),
         // It is only announced, and must not wait until BIRD has found the gateway.
@@ -193,7 +193,7 @@ exit 1
 
 /// Commands of a shell for a peer whose tunnel has no interface of its own. BIRD speaks BFD only with a neighbour in the subnet of an interface.
 pub(crate) fn neighbour(host: &Host<'_>) -> Option<String> {
-    let (inside, gateway) = (host.own.inside, host.other.inside.address);
+    let (inside, gateway) = (host.own.inside, host.other.inside.addr());
     (host.tunnel.policy_based && !host.initiates).then(|| {
         format!(
             "    # BIRD finds the gateway by this address.
@@ -202,7 +202,7 @@ pub(crate) fn neighbour(host: &Host<'_>) -> Option<String> {
         ip address add {inside} dev \"${{way%% *}}\" scope link noprefixroute 2>/dev/null
     fi
 ",
-            inside.address
+            inside.addr()
         )
     })
 }

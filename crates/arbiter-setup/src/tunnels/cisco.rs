@@ -5,7 +5,8 @@ use crate::tunnels::announcement::{self, Announcement, When};
 use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
 use crate::tunnels::file::{LEGACY_WARNING, MARK, RenderedFile};
 use crate::tunnels::{Secret, Tunnel};
-use arbiter_config::{IkeId, Ipv4Net, Returned};
+use arbiter_config::{IkeId, Returned};
+use ipnet::Ipv4Net;
 use std::collections::BTreeMap;
 
 /// The tag of the preferred tunnel's routes. Each further tunnel has one more, and a cluster has at most 90. Only routes with such a tag
@@ -122,7 +123,7 @@ crypto ipsec profile {name}
 
 fn interface(tunnel: &Tunnel) -> String {
     let Tunnel { name, gateway, peer, if_id, mtu, .. } = tunnel;
-    let (inside, mask) = (peer.inside.address, peer.inside.mask());
+    let (inside, mask) = (peer.inside.addr(), peer.inside.netmask());
     let (source, destination, mss) = (peer.private.unwrap_or(peer.public), gateway.public, tunnel.mss());
     let pinged = tunnel.pinged_from.map_or_else(String::new, |sender| {
         format!(
@@ -186,8 +187,8 @@ pub(super) const fn is_tracked(tunnel: &Tunnel) -> bool {
 /// moment.
 fn pings(tunnel: &Tunnel) -> String {
     let id = tunnel.if_id;
-    let target = tunnel.gateway.inside.address;
-    let source = tunnel.peer.inside.address;
+    let target = tunnel.gateway.inside.addr();
+    let source = tunnel.peer.inside.addr();
 
     format!(
         "\
@@ -214,10 +215,10 @@ fn tracked(tunnel: &Tunnel, route: Announcement) -> String {
 /// BFD watches the routes that name the gateway, so a last resort names only the interface.
 fn static_route(tunnel: &Tunnel, route: Announcement, track: &str) -> String {
     let Tunnel { name, if_id, .. } = tunnel;
-    let address = route.network.address;
-    let mask = route.network.mask();
+    let address = route.network.addr();
+    let mask = route.network.netmask();
     let gateway = match route.when {
-        When::TunnelWorks => format!(" {}", tunnel.gateway.inside.address),
+        When::TunnelWorks => format!(" {}", tunnel.gateway.inside.addr()),
         When::Always => String::new(),
     };
 
@@ -229,7 +230,7 @@ fn static_route(tunnel: &Tunnel, route: Announcement, track: &str) -> String {
 }
 
 fn dropped(network: &Ipv4Net) -> String {
-    format!("ip route {} {} Null0 {WORST_DISTANCE}\n", network.address, network.mask())
+    format!("ip route {} {} Null0 {WORST_DISTANCE}\n", network.addr(), network.netmask())
 }
 
 pub(super) const fn tag(route: Announcement) -> usize {
@@ -249,7 +250,7 @@ fn route_map_entry(tag: usize, metric: usize) -> String {
 pub(crate) fn bfd(tunnel: &Tunnel) -> RenderedFile {
     let name = &tunnel.name;
     let id = tunnel.if_id;
-    let gateway = tunnel.gateway.inside.address;
+    let gateway = tunnel.gateway.inside.addr();
     let routes: String = announcement::of(tunnel, When::TunnelWorks)
         .into_iter()
         .map(|route| format!("no {}{}", tracked(tunnel, route), static_route(tunnel, route, "")))

@@ -4,9 +4,9 @@
 
 use crate::tunnels::file::MARK;
 use crate::tunnels::linux::REFUSAL;
-use arbiter_config::Ipv4Net;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{Gateway, Policy, Route};
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
@@ -53,7 +53,7 @@ fn leaks(destinations: &BTreeSet<Ipv4Net>) -> io::Result<Vec<String>> {
             (&unit.refused, "has not started, or has lost the routes that refuse")
         };
 
-        let open = networks.iter().filter(|network| !discarded.iter().any(|route| route.covers(**network)));
+        let open = networks.iter().filter(|network| !discarded.iter().any(|route| route.contains(*network)));
         let open: Vec<String> = open.map(ToString::to_string).collect();
         if !open.is_empty() {
             leaks.push(format!("{} {cause} packets for {}", unit.name, open.join(", ")));
@@ -112,5 +112,5 @@ fn discarded_network(line: &str) -> Option<Ipv4Net> {
     // The kernel prints the bytes of an address as one number of this host.
     let address = Ipv4Addr::from(u32::from_str_radix(destination, 16).ok()?.to_ne_bytes());
     let prefix_len = u8::try_from(u32::from_str_radix(mask, 16).ok()?.count_ones()).ok()?;
-    Ipv4Net::new(address, prefix_len).filter(|network| network.prefix_len() > 0)
+    Ipv4Net::new(address, prefix_len).ok().filter(|network| network.prefix_len() > 0)
 }

@@ -3,8 +3,9 @@
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
 use crate::tunnels::linux::{self, STRONGSWAN};
-use arbiter_config::{Ipv4Net, LinkConfig};
+use arbiter_config::LinkConfig;
 use arbiter_core::detour::LINK;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
@@ -75,7 +76,7 @@ fn script(link: &Link) -> String {
     let peers: String = others.iter().map(peer).collect();
     let senders = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let rules = rules(tunnels);
-    let network = inside.network();
+    let network = inside.trunc();
     let through_next = next.map_or_else(String::new, |next| {
         format!(
             "# arbiterd pings the routers of the next gateway through that gateway, to see that it forwards. No other packet takes this route.\n\
@@ -87,7 +88,7 @@ fn script(link: &Link) -> String {
         format!(
             "# If strongSwan does IPsec itself, answers arrive on ipsec0. Without an address there, the reverse path filter drops them during a detour.\n\
              ip address add {}/32 dev ipsec0 scope host 2>/dev/null\n",
-            inside.address
+            inside.addr()
         )
     } else {
         String::new()

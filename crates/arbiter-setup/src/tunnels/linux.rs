@@ -2,7 +2,7 @@
 
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
-use arbiter_config::Ipv4Net;
+use ipnet::Ipv4Net;
 
 /// The metric of the routes into tunnels is this number plus the interface's. So they come after the kernel routes of Route
 /// Arbiter, which have 10.
@@ -105,7 +105,7 @@ ExecStart=ip link set {interface} mtu {mtu} up
 /// Without an interface of its own, the address in the tunnel is on the loopback interface. charon adds the routes while
 /// the tunnel is up.
 fn address_unit(host: &Host<'_>) -> String {
-    let (address, name) = (host.own.inside.address, &host.tunnel.name);
+    let (address, name) = (host.own.inside.addr(), &host.tunnel.name);
     let start = format!(
         "\
 ExecStart=ip address replace {address}/32 dev lo
@@ -124,7 +124,7 @@ ExecStart=-ip rule add pref {SPARE_RULE} lookup {STRONGSWAN} protocol kernel
 fn unit(host: &Host<'_>, description: &str, start: &str, stop: &str) -> String {
     let (interface, metric) = (host.interface(), METRIC_REFUSED + host.tunnel.if_id);
     let refuse = |network: Ipv4Net| format!("{REFUSAL} {network} metric {metric} proto kernel\n");
-    let refused: String = std::iter::once(host.own.inside.network())
+    let refused: String = std::iter::once(host.own.inside.trunc())
         .chain(host.other.networks.iter().copied())
         .map(refuse)
         .collect();

@@ -27,7 +27,7 @@ use arbiter_core::health::Alarm;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 
-pub use arbiter_config::{IkeId, Ipv4Net, TunnelName};
+pub use arbiter_config::{IkeId, TunnelName};
 pub use file::{LEGACY_WARNING, MARK, RenderedFile};
 pub use link::{Link, render_link};
 pub use secret::{BadSecret, BadSecretFile, Secret};

@@ -40,7 +40,7 @@ table inet {table} {{
 
 /// What a policy of strongSwan drops too ([`crate::tunnels::swanctl`]). That is missing for a moment when strongSwan loads a changed file.
 fn only_encrypted(host: &Host<'_>, networks: &[String]) -> String {
-    let inside = host.other.inside.address;
+    let inside = host.other.inside.addr();
     format!(
         "    # Packets for the other side leave encrypted, or not at all. If strongSwan does IPsec itself, they reach it through ipsec0.
     # On the link between the gateways they leave as they came: the other gateway encrypts them.

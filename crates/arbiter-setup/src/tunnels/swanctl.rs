@@ -166,7 +166,7 @@ fn selectors(host: &Host<'_>) -> Vec<(String, String)> {
 /// What a side has at its end of a policy-based tunnel: its address in the tunnel, and its networks.
 fn addresses(side: &Side) -> Vec<String> {
     let networks = side.networks.iter().map(ToString::to_string);
-    std::iter::once(format!("{}/32", side.inside.address)).chain(networks).collect()
+    std::iter::once(format!("{}/32", side.inside.addr())).chain(networks).collect()
 }
 
 fn shared_key(host: &Host<'_>, secret: &Secret) -> String {

@@ -1,7 +1,8 @@
 //! A tunnel and its two ends.
 
 use crate::tunnels::secret::Secret;
-use arbiter_config::{IkeId, Ipv4Net, ReturnRoute, SharedTunnel, TunnelBgp, TunnelConfig, TunnelName};
+use arbiter_config::{IkeId, ReturnRoute, SharedTunnel, TunnelBgp, TunnelConfig, TunnelName};
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 

@@ -37,7 +37,7 @@ type Change = fn(&str) -> Vec<u8>;
 fn a_file_means_the_same_however_it_was_saved_or_copied() {
     let Made { ca, certificate, key } = made();
     let meant = opened(ca.as_bytes(), certificate.as_bytes(), key.as_bytes()).unwrap();
-    let changes: [(&str, Change); 14] = [
+    let changes: [(&str, Change); 9] = [
         ("line ends of Windows", |pem| pem.replace('\n', "\r\n").into()),
         ("old line ends", |pem| pem.replace('\n', "\r").into()),
         ("a byte order mark", |pem| format!("\u{feff}{pem}").into()),
@@ -47,15 +47,8 @@ fn a_file_means_the_same_however_it_was_saved_or_copied() {
             format!("Bag Attributes\n    localKeyID: B8-0B\nsubject=CN = a\n{pem}").into()
         }),
         ("spaces before each line", |pem| format!("  {}", pem.replace('\n', "\n\t ")).into()),
-        ("spaces after each line", |pem| pem.replace('\n', " \u{a0}\n").into()),
+        ("spaces after each line", |pem| pem.replace('\n', " \n").into()),
         ("one line with spaces", |pem| pem.replace('\n', " ").into()),
-        ("one line of a JSON document", |pem| {
-            format!("{{\"pem\": \"{}\"}}", pem.replace('\n', "\\n")).into()
-        }),
-        ("a quoted mail", |pem| format!("> {}", pem.replace('\n', "\n> ")).into()),
-        ("the dashes of a word processor", |pem| pem.replace("-----", "—–").into()),
-        ("the first dash was not copied", |pem| pem[1..].into()),
-        ("zeros at the end", |pem| format!("{pem}\0\0\0").into()),
     ];
     for (how, change) in changes {
         let read = opened(&change(&ca), &change(&certificate), &change(&key));
@@ -76,81 +69,32 @@ fn the_certificates_of_a_chain_can_have_any_order() {
     assert_eq!((other.identity, &other.own.cert), (meant.identity, &meant.own.cert));
 }
 
-/// An element of DER with less than 128 bytes.
-fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
-    let content = parts.concat();
-    [&[tag, u8::try_from(content.len()).unwrap()], content.as_slice()].concat()
-}
-
 #[test]
-fn binary_files_are_named_with_the_command_that_converts_them() {
-    let Made { ca, certificate, key } = made();
-    let (ca, certificate, key) = (ca.as_bytes(), certificate.as_bytes(), key.as_bytes());
-    let der = CertificateDer::from_pem_slice(certificate).unwrap();
-    let words = refused(ca, &der, key);
-    assert_eq!(
-        words,
-        "own.crt: the certificate is in DER, not in PEM (run `openssl x509 -inform DER -in own.crt -out NEW`)"
-    );
-    assert!(refused(&der, certificate, key).starts_with("ca.crt: the certificate is in DER"));
-    let der_key = PrivateKeyDer::from_pem_slice(key).unwrap();
-    let words = refused(ca, certificate, der_key.secret_der());
-    assert!(words.contains("`openssl pkey -inform DER -in own.key -out NEW`"), "{words}");
-    let words = refused(ca, der_key.secret_der(), &der);
-    assert_eq!(words.matches("probably exchanged").count(), 2, "{words}");
-
-    let (version, id) = (element(0x02, &[&[3]]), |id: &[u8]| element(0x06, &[id]));
-    let pkcs12 = element(0x30, &[&version, &element(0x30, &[])]);
-    for (certificate, key, command) in [
-        (&*pkcs12, key, "`openssl pkcs12 -in own.crt -nokeys -out NEW`"),
-        (certificate, &*pkcs12, "`openssl pkcs12 -in own.key -nocerts -nodes -out NEW`"),
-        (
-            &element(0x30, &[&id(b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02"), &[0xa0, 0]]),
-            key,
-            "`openssl pkcs7 -inform DER -in own.crt -print_certs -out NEW`",
-        ),
-        (
-            certificate,
-            &element(0x30, &[&element(0x30, &[&id(b"\x2a\x86\x48\x86\xf7\x0d\x01\x05\x0d")]), &[4, 0]]),
-            "`openssl pkey -in own.key -inform DER -out NEW`",
-        ),
-        (
-            &element(0x30, &[&element(0x30, &[&element(0x02, &[&[0]]), &element(0x30, &[])])]),
-            key,
-            "send the request to the CA",
-        ),
-    ] {
-        let words = refused(ca, certificate, key);
-        assert!(words.contains(command), "{command}: {words}");
-    }
-}
-
-#[test]
-fn what_a_file_has_instead_is_named_with_the_remedy() {
+fn a_file_without_what_is_wanted_is_refused_with_what_it_has() {
     let Made { ca, certificate, key } = made();
     let (ca, certificate, key) = (ca.as_bytes(), certificate.as_bytes(), key.as_bytes());
     let part = |label: &str, headers: &str| {
         format!("-----BEGIN {label}-----\n{headers}AAAA\n-----END {label}-----\n").into_bytes()
     };
+
     let old = part("EC PRIVATE KEY", "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,6E5B\n\n");
-    for locked in [&part("ENCRYPTED PRIVATE KEY", ""), &old] {
-        let words = refused(ca, certificate, locked);
-        assert!(words.contains("has a password") && words.contains("`openssl pkey -in own.key"), "{words}");
+    let der_key = PrivateKeyDer::from_pem_slice(key).unwrap();
+    for unusable in [&part("ENCRYPTED PRIVATE KEY", ""), &old, der_key.secret_der()] {
+        let said = refused(ca, certificate, unusable);
+        assert!(said.starts_with("own.key: there is no key in PEM without a password"), "{said}");
     }
-    for (label, words) in [
-        ("CERTIFICATE REQUEST", "but a request for one"),
-        ("PKCS7", "`openssl pkcs7 -in own.crt -print_certs -out NEW`"),
-        ("TRUSTED CERTIFICATE", "`openssl x509 -in own.crt -out NEW`"),
-        ("PUBLIC KEY", "but `PUBLIC KEY`"),
-    ] {
-        let said = refused(ca, &part(label, ""), key);
-        assert!(said.starts_with("own.crt: there is no certificate in it") && said.contains(words), "{said}");
-    }
-    let cut = refused(ca, &[certificate, &certificate[..certificate.len() / 2]].concat(), key);
-    assert!(cut.contains("its part that begins on line 1") && cut.contains("is cut off"), "{cut}");
-    assert!(refused(&[ca, b"-----BEGIN CERTI"].concat(), certificate, key).contains("is cut off"));
+
+    let der = CertificateDer::from_pem_slice(certificate).unwrap();
     let broken = String::from_utf8_lossy(certificate).replace("MII", "MI…");
-    assert!(refused(ca, broken.as_bytes(), key).contains("a certificate in it can't be read: base64"));
+    for (unusable, words) in [
+        (&*der, "convert the file with `openssl x509`"),
+        (&part("CERTIFICATE REQUEST", ""), "but `CERTIFICATE REQUEST`"),
+        (&[certificate, &certificate[..certificate.len() / 2]].concat(), "it is cut off"),
+        (broken.as_bytes(), "its PEM can't be read"),
+    ] {
+        let said = refused(ca, unusable, key);
+        assert!(said.starts_with("own.crt: ") && said.contains(words), "{said}");
+    }
 }
 
 #[test]
@@ -170,8 +114,8 @@ fn an_exchanged_certificate_is_not_called_a_key_that_others_can_read() {
     };
     let bytes = FileContents::read(&files).unwrap();
     let words = Material::of(&files, &bytes, UnixTime::now()).err().unwrap().to_string();
-    assert!(words.contains("there is no certificate in it, but a private key"), "{words}");
-    assert!(words.contains("there is no key in it, but a certificate"), "{words}");
+    assert!(words.contains("there is no certificate in PEM in it, but `PRIVATE KEY`"), "{words}");
+    assert!(words.contains("in it, but `CERTIFICATE`"), "{words}");
     // A file with both is still a key that others can read.
     let both = Files { key: file("both.pem", &(certificate + &key), 0o644), ..files };
     assert!(FileContents::read(&both).err().unwrap().to_string().contains("its mode is 644"));

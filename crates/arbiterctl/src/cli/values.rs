@@ -53,7 +53,7 @@ mod tests {
         assert_eq!(name_or_id("\u{a0}private-1\u{feff}"), Ok("private-1".to_owned()));
         assert_eq!(
             name_or_id("private–1"),
-            Err("`–` is an en dash (U+2013), not `-`: write `private-1`".to_owned())
+            Err("`–` is not an ASCII character (U+2013): type it again".to_owned())
         );
     }
 }

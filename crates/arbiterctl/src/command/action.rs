@@ -168,20 +168,7 @@ pub(super) fn all_drained<'a>(
 
 /// A note that nothing moves now, and why; empty if routes can move.
 pub(super) fn why_nothing_moves(status: &StatusReply) -> String {
-    if !status.held.is_empty() {
-        return format!("; nothing moves now: {}", status.held);
-    }
-    // A node of an older version does not say it.
-    match &status.pause {
-        Some(pause) => {
-            format!(
-                "; the cluster is paused ({}, by {}): nothing moves until the pause ends",
-                pause.reason, pause.by
-            )
-        }
-        None if status.mode == "observe" => "; the cluster is in observe mode: nothing moves".to_owned(),
-        None => String::new(),
-    }
+    if status.held.is_empty() { String::new() } else { format!("; nothing moves now: {}", status.held) }
 }
 
 /// Finds a route by its name, or by the id of its route table if no other route is in that table.

@@ -4,7 +4,6 @@ use super::file;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::view::VERSION;
-use arbiter_config::{Lookalike, TextKind};
 use arbiter_proto::json::Document;
 use arbiter_proto::v1::Backup;
 use serde::Deserialize;
@@ -62,17 +61,6 @@ pub(super) fn read(path: &Path) -> Result<Backup, Failure> {
 
 /// Why a text can't be read as a backup, and what to do.
 fn why_unreadable(text: &str, error: &serde_json::Error) -> (String, &'static str) {
-    match TextKind::of(text) {
-        // Then the JSON reader knows more.
-        None | Some(TextKind::Backup | TextKind::Json) => {}
-        Some(TextKind::Configuration) => {
-            let why = format!("is not a backup, but {}", TextKind::Configuration);
-            return (why, "`arbiterctl policy apply` applies the policy in such a file");
-        }
-        Some(other) => {
-            return (format!("is not a backup, but {other}"), "use a file that `arbiterctl backup` wrote");
-        }
-    }
     if text.trim().is_empty() {
         return ("is empty".to_owned(), "copy the backup again, or use another one");
     }
@@ -80,14 +68,5 @@ fn why_unreadable(text: &str, error: &serde_json::Error) -> (String, &'static st
         let why = format!("is cut off: what follows line {} is missing", error.line());
         return (why, "copy the whole backup again, or use another one");
     }
-    let lookalike = wrong_character(text, error).and_then(Lookalike::of);
-    let because = lookalike.map(|lookalike| format!(", because there is a wrong character: {lookalike}"));
-    let why = format!("is not a backup: {error}{}", because.unwrap_or_default());
-    (why, "use the file as `arbiterctl backup` wrote it")
-}
-
-/// The character at which the JSON reader has stopped. It counts lines and bytes from 1.
-fn wrong_character(text: &str, error: &serde_json::Error) -> Option<char> {
-    let line = text.split('\n').nth(error.line().checked_sub(1)?)?;
-    line[line.floor_char_boundary(error.column().saturating_sub(1))..].chars().next()
+    (format!("is not a backup: {error}"), "use a file as `arbiterctl backup` wrote it")
 }

@@ -73,5 +73,5 @@ pub(crate) async fn ask(
         subject: args.subject.clone().unwrap_or_default(),
     };
     let send = async |admin: &mut Admin, request| admin.history(request).await;
-    session.read(name, request, send).await.map(HistoryReply::completed)
+    session.read(name, request, send).await
 }

@@ -4,7 +4,6 @@ use super::action::{Goal, Setback, node};
 use super::moved::until_unused;
 use super::preview;
 use crate::cli::MayGoArgs;
-use crate::compat;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, refused, request_id};
@@ -231,12 +230,8 @@ fn until_free(status: &StatusReply, name: &str, owner: Option<&str>) -> Goal {
             })
         })
     };
-    let (gateway, mut stopped_since) = (gateway.map(|it| it.id.clone()), None::<Instant>);
     let obstacle = move |status: &StatusReply, within| {
-        let stopped = gateway.as_ref().and_then(|gateway| compat::stopped_route(status, gateway));
-        stopped_since = stopped.as_ref().map(|_| stopped_since.unwrap_or_else(Instant::now));
-        let lasts = stopped.filter(|_| stopped_since.is_some_and(|since| since.elapsed() >= SITE_FOLLOWS));
-        let lost = has_lost_it(status).or(lasts).map(Setback::Undone);
+        let lost = has_lost_it(status).map(Setback::Undone);
         // A pause or a drain does not matter once the routes are elsewhere.
         lost.or_else(|| stuck.as_mut()?(status, within).filter(|it| matches!(it, Setback::Undone(_))))
     };

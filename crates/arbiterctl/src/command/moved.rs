@@ -5,7 +5,6 @@ use super::trials;
 use arbiter_core::health::Code;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, Verdict};
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -129,11 +128,9 @@ fn committed(route: &RouteStatus) -> Option<&PathStatus> {
     route.paths.iter().find(|path| path.id == route.committed)
 }
 
-/// Finds the moves that were rolled back. The nodes of older versions don't say so. For them, this remembers the addresses that were seen
-/// where a command wants them.
+/// Finds the moves that were rolled back.
 #[derive(Default)]
 pub(super) struct Trips {
-    arrived: BTreeSet<String>,
     first_look: Option<Instant>,
 }
 
@@ -144,8 +141,6 @@ impl Trips {
     }
 
     fn came_back(&mut self, route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -> bool) -> Option<String> {
-        let path = committed(route)?;
-
         // A fault may have been repaired just before the command, so only a newer measurement refuses the move.
         let waited = self.first_look.get_or_insert_with(Instant::now).elapsed();
         let is_outdated =
@@ -154,21 +149,6 @@ impl Trips {
             return None;
         }
 
-        if let Some(note) = trials::rolled_back(route, &is_wanted) {
-            return Some(note);
-        }
-        if !route.is_address() {
-            return None;
-        }
-        if is_wanted(path) {
-            self.arrived.insert(route.id.clone());
-            return None;
-        }
-        self.arrived.contains(&route.id).then(|| {
-            format!(
-                "the cluster has moved {} back to {}. {} is still needed, and must not be rebooted",
-                route.id, path.id, path.gateway
-            )
-        })
+        trials::rolled_back(route, &is_wanted)
     }
 }

@@ -80,8 +80,8 @@ async fn replace_secret(
     if !next.diff.same {
         let change = preview::change(next.operation(false), session);
         let view = preview::ask(ADD, ADD, String::new(), change, session).await?;
-        // The leader advises this command if it lacks the secret. Then there is none to lose.
-        if !view.accepted && !view.refusal.contains("`arbiterctl notify add") {
+        // If the leader lacks the secret, there is none to lose.
+        if !view.accepted && !view.lacks_secret {
             return Err(refused(ADD, &view.refusal));
         }
     }
@@ -239,11 +239,10 @@ async fn test(receiver: &str, session: &mut Session<'_, '_>) -> Result<Written, 
     let send = async |admin: &mut Admin, request| admin.test_notification(request).await;
     let reply = session.call(&format!("notify test {receiver}"), Kind::Write, request, send).await?;
 
-    let by = &who(&reply.answered).by;
-    let says = match reply.nodes.is_empty() {
-        // A leader of an older version tests only itself.
-        true => vec![format!("{by} has sent a test message to `{receiver}`, which said: {}", reply.said)],
-        false => reply.nodes,
-    };
-    Ok(Written { answered: reply.answered, command: "notify test".to_owned(), says, ..Written::default() })
+    Ok(Written {
+        answered: reply.answered,
+        command: "notify test".to_owned(),
+        says: reply.nodes,
+        ..Written::default()
+    })
 }

@@ -57,7 +57,7 @@ fn read(path: &Path) -> Result<String, Box<dyn std::error::Error>> {
     if limited.limit() == 0 {
         return Err("it is larger than any policy".into());
     }
-    Ok(arbiter_config::decode(bytes).map_err(|why| why.to_string())?)
+    Ok(arbiter_config::decode(&bytes).map_err(|why| why.to_string())?)
 }
 
 /// Returns what to print.

@@ -1,6 +1,5 @@
 //! Reads the results of trials from the status. The leader decides them.
 
-use crate::compat;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, TrialResult, Verdict};
 
@@ -67,14 +66,11 @@ pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = Str
             "unverified, because no probe or connection could tell whether traffic flows",
         ),
     ];
-    compat::lack_of_trials(status).into_iter().chain(results.into_iter().filter_map(
-        move |(result, words)| {
-            let has_it = |route: &&RouteStatus| {
-                route.trial.as_ref().is_some_and(|trial| trial.index >= index && trial.result() == result)
-            };
-            let routes: Vec<&str> =
-                status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
-            (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
-        },
-    ))
+    results.into_iter().filter_map(move |(result, words)| {
+        let has_it = |route: &&RouteStatus| {
+            route.trial.as_ref().is_some_and(|trial| trial.index >= index && trial.result() == result)
+        };
+        let routes: Vec<&str> = status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
+        (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
+    })
 }

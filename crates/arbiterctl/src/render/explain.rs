@@ -156,7 +156,6 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
     }
     let next = match &*route.next {
         "" if route.right && route.committed == route.home => "nothing: it is where it belongs",
-        // A node of an older version does not say it.
         "" => "-",
         next => next,
     };

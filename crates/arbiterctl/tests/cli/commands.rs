@@ -63,7 +63,8 @@ fn a_switchover_sends_the_operator_the_route_and_a_new_request_id() {
 #[test]
 fn a_test_message_is_sent_once_and_its_answer_is_printed() {
     let (answered, said) = (scenes::linearizable(), "200 ok".to_owned());
-    let sent = Say::This(TestNotificationReply { nodes: vec![], answered, said });
+    let nodes = vec![format!("witness has sent a test message to `on-call`, which said: {said}")];
+    let sent = Say::This(TestNotificationReply { nodes, answered, said });
     let missing = Say::Error(Status::failed_precondition("the secret is missing on this node"));
     let fake = Fake::start(Play { notify: vec![sent, missing], ..Play::default() });
     let ran = against(&[&fake], &["notify", "test", "on-call"]);

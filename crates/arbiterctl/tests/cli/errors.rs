@@ -108,7 +108,7 @@ fn a_copied_name_is_trimmed_and_a_dash_in_it_is_named() {
     against(&[&fake], &["explain", "\u{a0}private-9\u{200b}"]);
     assert_eq!(fake.asked(|asked| asked.explain[0].route.clone()), "private-9");
     let dash = bare(&["explain", "private–9"]);
-    let says = "`–` is an en dash (U+2013), not `-`: write `private-9`";
+    let says = "`–` is not an ASCII character (U+2013)";
     assert!(dash.code == 2 && dash.err.contains(says), "{dash:?}");
 }
 

@@ -2,10 +2,11 @@
 
 use arbiter_proto::v1::admin_server::{Admin, AdminServer};
 use arbiter_proto::v1::{
-    AccessReply, AvailabilityReply, AvailabilityRequest, ChangeAccessRequest, DoctorReply, DoctorRequest,
-    ExplainReply, ExplainRequest, GetAccessRequest, GetPolicyReply, GetPolicyRequest, HandOverReply,
-    HandOverRequest, HistoryReply, HistoryRequest, OperateReply, OperateRequest, PreviewReply,
-    PreviewRequest, StatusReply, StatusRequest, TestNotificationReply, TestNotificationRequest,
+    AccessReply, Alarm, AvailabilityReply, AvailabilityRequest, ChangeAccessRequest, DoctorReply,
+    DoctorRequest, ExplainReply, ExplainRequest, FlowState, GetAccessRequest, GetPolicyReply,
+    GetPolicyRequest, HandOverReply, HandOverRequest, HistoryReply, HistoryRequest, OperateReply,
+    OperateRequest, PreviewReply, PreviewRequest, Problem, RouteFlow, RouteStatus, StatusReply,
+    StatusRequest, TestNotificationReply, TestNotificationRequest, Verdict,
 };
 use arbiter_tls::{Bounds, Credentials, incoming};
 use std::sync::{Arc, Mutex};
@@ -137,7 +138,7 @@ impl Node {
 #[tonic::async_trait]
 impl Admin for Node {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusReply>, Status> {
-        self.say(request, |asked| &mut asked.status, &self.play.status).await
+        Ok(self.say(request, |asked| &mut asked.status, &self.play.status).await?.map(with_conclusions))
     }
 
     async fn history(&self, request: Request<HistoryRequest>) -> Result<Response<HistoryReply>, Status> {
@@ -145,7 +146,8 @@ impl Admin for Node {
     }
 
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainReply>, Status> {
-        self.say(request, |asked| &mut asked.explain, &self.play.explain).await
+        let reply = self.say(request, |asked| &mut asked.explain, &self.play.explain).await?;
+        Ok(reply.map(explained_with_conclusions))
     }
 
     async fn operate(&self, request: Request<OperateRequest>) -> Result<Response<OperateReply>, Status> {
@@ -194,5 +196,60 @@ impl Admin for Node {
         request: Request<GetPolicyRequest>,
     ) -> Result<Response<GetPolicyReply>, Status> {
         self.say(request, |asked| &mut asked.get_policy, &self.play.get_policy).await
+    }
+}
+
+/// Adds what a node derives from the rest of its reply. So a test can change a scene without keeping both in step.
+pub fn with_conclusions(mut status: StatusReply) -> StatusReply {
+    status.routes.iter_mut().for_each(add_flow);
+    add_problems(&mut status.problems, &status.alarms);
+    status
+}
+
+fn explained_with_conclusions(mut reply: ExplainReply) -> ExplainReply {
+    reply.route.iter_mut().chain(&mut reply.routes).for_each(add_flow);
+    add_problems(&mut reply.problems, &reply.alarms);
+    reply
+}
+
+/// Each alarm is a problem of its own, unless the scene groups them.
+fn add_problems(problems: &mut Vec<Problem>, alarms: &[Alarm]) {
+    let alone = |(alarm, place): (&Alarm, u32)| Problem {
+        key: format!("{} {}", alarm.code, alarm.subject),
+        urgency: alarm.urgency.clone(),
+        remedy: alarm.remedy.clone(),
+        alarms: vec![place],
+    };
+    if problems.is_empty() {
+        problems.extend(alarms.iter().zip(0..).map(alone));
+    }
+}
+
+/// That of the path at which it points, unless the scene has one.
+fn add_flow(route: &mut RouteStatus) {
+    route.flow = route.flow.take().or_else(|| Some(flow_of(route)));
+}
+
+fn flow_of(route: &RouteStatus) -> RouteFlow {
+    let Some(path) = route.paths.iter().find(|path| path.id == route.observed) else {
+        let is_missing = route.observed_target.is_empty() && route.observed_age_ms.is_some();
+        let state = if is_missing { FlowState::Stopped } else { FlowState::Unknown };
+        let evidence = "EC2 shows it on none of its paths".to_owned();
+        return RouteFlow { state: state.into(), evidence, for_ms: 60_000, ..RouteFlow::default() };
+    };
+
+    let (state, verdict) = match path.verdict() {
+        _ if path.standby => (FlowState::Stopped, "without its address"),
+        Verdict::Up => (FlowState::Flows, "Up"),
+        Verdict::Unknown => (FlowState::Unknown, "Unknown"),
+        Verdict::Down => (FlowState::Stopped, "Down"),
+    };
+    let evidence = format!("{} is {verdict}", path.id);
+    RouteFlow {
+        state: state.into(),
+        for_ms: path.for_ms,
+        evidence,
+        path: path.id.clone(),
+        ..RouteFlow::default()
     }
 }

@@ -12,7 +12,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Stdio};
 
 fn view(status: StatusReply, history: HistoryReply) -> Watch {
-    view::watch(status.completed(), &history)
+    view::watch(crate::fake::with_conclusions(status).completed(), &history)
 }
 
 fn frame(view: &Watch, columns: usize, lines: usize) -> String {

@@ -103,7 +103,7 @@ fn certificates_are_shown_as_json() {
     );
     std::fs::write(pki_folder.join("key.pem"), "no certificate").unwrap();
     let none = pki(folder.path(), &["show", "pki/key.pem"]);
-    assert!(none.code == 1 && none.err.contains("there is no certificate in it"), "{none:?}");
+    assert!(none.code == 1 && none.err.contains("there is no certificate in PEM in it"), "{none:?}");
     // The same view as JSON and as text.
     let certificate = |file: &str| Certificate { file: file.to_owned(), ..Certificate::default() };
     let now = 1_700_000_000_000;
@@ -142,9 +142,12 @@ fn names_and_certificates_can_be_copied() {
     let shown = pki(folder.path(), &["show", "pki/node-1.crt"]);
     assert!(shown.code == 0 && shown.out.starts_with("pki/node-1.crt: arbiter://vpn/node/1, "), "{shown:?}");
     let key = pki(folder.path(), &["show", "pki/node-1.key"]);
-    assert!(key.code == 1 && key.err.contains("there is no certificate in it, but a private key"), "{key:?}");
+    assert!(
+        key.code == 1 && key.err.contains("there is no certificate in PEM in it, but `PRIVATE KEY`"),
+        "{key:?}"
+    );
     let wide = pki(folder.path(), &["issue", "node/２"]);
-    assert!(wide.code == 2 && wide.err.contains("is a fullwidth character (U+FF12), not `2`"), "{wide:?}");
+    assert!(wide.code == 2 && wide.err.contains("is not an ASCII character (U+FF12)"), "{wide:?}");
     assert_eq!(pki(folder.path(), &["init", "--cluster", "\u{a0}", "--folder", "other"]).code, 2);
 }
 

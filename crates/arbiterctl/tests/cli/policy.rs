@@ -4,7 +4,9 @@ use crate::fake::{Fake, Play, Say};
 use crate::run::{Ran, against, bare, command, ran};
 use crate::{golden, scenes};
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{Answered, Event, GetPolicyReply, OperateReply, PreviewReply, PreviewStep};
+use arbiter_proto::v1::{
+    Answered, Event, GetPolicyReply, OperateReply, OperationKind, PreviewReply, PreviewStep,
+};
 use std::path::Path;
 use tempfile::TempDir;
 use tonic::Status;
@@ -26,6 +28,7 @@ fn fake() -> Fake {
         subject: subject.into(),
         summary: summary.into(),
         actor: "bob@bastion".into(),
+        operation: summary.starts_with("replace ").then_some(OperationKind::ReplaceGateway.into()),
         ..Event::default()
     };
     let replaced = "replace with instance i-0abc, interface eni-0def: policy version 3";
@@ -209,14 +212,9 @@ fn a_policy_that_was_copied_means_the_same_or_its_wrong_characters_are_named() {
 
     let quoted = diff(&edited().replacen("\"vpn-2\"", "“vpn-2”", 1));
     assert_eq!(quoted.code, 2, "{quoted:?}");
-    for part in ["`“` is a curly quote (U+201C)", "write `name = \"vpn-2\"`"] {
+    for part in ["`“` is not an ASCII character (U+201C)", "type this line again"] {
         assert!(quoted.err.contains(part), "{part}: {quoted:?}");
     }
-    let backup = diff("{\n  \"version\": 1,\n  \"kind\": \"backup\"\n}\n");
-    assert!(
-        backup.code == 2 && backup.err.contains("`arbiterctl restore FILE` restores a backup"),
-        "{backup:?}"
-    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::fake::{Fake, Play, Say};
 use crate::run::against;
 use crate::{golden, scenes};
-use arbiter_proto::v1::{Event, HistoryReply, OperateReply, RestartStatus, StatusReply};
+use arbiter_proto::v1::{Event, HistoryReply, OperateReply, OperationKind, RestartStatus, StatusReply};
 use tonic::Status;
 
 pub const RESTART: [&str; 7] =
@@ -97,7 +97,13 @@ fn a_restart_without_success_fails() {
         ),
         (
             "withdrawn",
-            vec![event(433, "operated", "drain: x"), event(440, "operated", "withdraw the restart")],
+            vec![
+                event(433, "operated", "drain: x"),
+                Event {
+                    operation: Some(OperationKind::CancelRestart.into()),
+                    ..event(440, "operated", "withdraw the restart")
+                },
+            ],
         ),
         (
             "denied",

@@ -4,7 +4,7 @@ use arbiter_core::health::Code;
 use arbiter_core::ids::{NodeId, RouteId};
 use arbiter_core::policy::{Gateway, Policy, Probe};
 use arbiter_proto::v1::{
-    Alarm, Answered, Ending, Event, ExplainReply, GatewayStatus, HistoryReply, LineDay, LineFigures,
+    Alarm, Answered, Blocker, Ending, Event, ExplainReply, GatewayStatus, HistoryReply, LineDay, LineFigures,
     LineGrade, MemberStatus, MoveStages, PathStatus, Pause, ProbeStatus, Problem, RouteStatus, RouteTrial,
     StatusReply, TrialResult, UnsettledIntent, Verdict,
 };
@@ -188,6 +188,11 @@ fn problem(status: &StatusReply, key: &str, alarms: &[u32]) -> Problem {
     }
 }
 
+fn hold(status: &mut StatusReply, why: &str, remedy: &str) {
+    status.held = format!("{why}. {remedy}");
+    status.blocker = Some(Blocker { why: why.to_owned(), remedy: remedy.to_owned() });
+}
+
 /// All is well.
 pub fn healthy() -> StatusReply {
     StatusReply {
@@ -245,7 +250,7 @@ pub fn failing_over() -> StatusReply {
     status.probes[0].loss_permille = 30;
     let action = "private-1: tunnel-1 → tunnel-2 (eni-2d75e606)";
     status.unsettled.push(UnsettledIntent {
-        route: None,
+        route: Some("private-1".into()),
         id: "17.4".into(),
         resource: "route private-1".into(),
         action: action.into(),
@@ -315,7 +320,11 @@ pub fn paused() -> StatusReply {
     });
     // The node gives no reasons for or against a move.
     status.routes[0].why.clear();
-    status.held = "the cluster is paused (kernel upgrade\x1b[2J of router-1, by anna@bastion). `arbiterctl resume` ends the pause".into();
+    hold(
+        &mut status,
+        "the cluster is paused (kernel upgrade\x1b[2J of router-1, by anna@bastion)",
+        "`arbiterctl resume` ends the pause",
+    );
     status.alarms = vec![alarm(Code::Paused, "cluster", "kernel upgrade of router-1")];
     status
 }
@@ -334,7 +343,7 @@ pub fn observing() -> StatusReply {
     foreign.cause = String::new();
     foreign.right = false;
     status.gateways[1].drained = "new kernel".into();
-    status.held = "the cluster is in observe mode. `arbiterctl mode act` lets it act".into();
+    hold(&mut status, "the cluster is in observe mode", "`arbiterctl mode act` lets it act");
     status.alarms = vec![alarm(Code::Observing, "cluster", "")];
     status
 }
@@ -376,9 +385,11 @@ pub fn no_quorum() -> StatusReply {
     ];
     status.problems =
         vec![problem(&status, "gateway strongswan-2", &[1, 0]), problem(&status, "node witness", &[2])];
-    status.held = "there is no majority: 1 of 3 nodes work, and 2 are needed. Start the silent nodes: \
-                   `arbiterctl members --stale` shows them"
-        .into();
+    hold(
+        &mut status,
+        "there is no majority: 1 of 3 nodes work, and 2 are needed",
+        "Start the silent nodes: `arbiterctl members --stale` shows them",
+    );
     status.routes[1].next = format!("it does not move now: {}", status.held);
     status.routes[1].by_hand =
         "aws ec2 replace-route --route-table-id rtb-4b8f522f --destination-cidr-block 10.10.0.0/16 \

@@ -133,6 +133,13 @@ fn opening() -> StatusReply {
     moved_but(|status| status.routes.iter_mut().for_each(|it| it.paths[1].set_verdict(Verdict::Unknown)))
 }
 
+/// The tunnel has not opened, so its path is held down.
+fn came_back() -> StatusReply {
+    let mut status = shared_on(1);
+    status.routes.iter_mut().for_each(|route| route.paths[1].distrusted = true);
+    status
+}
+
 const MOVES: [&[&str]; 3] = [
     &DRAIN,
     &["switchover", "public", "tunnel-2", "--yes", "--wait"],
@@ -145,7 +152,6 @@ fn a_move_is_finished_only_when_traffic_flows_on_the_new_path() {
     let unfinished = [
         ("tunnel-2 is Unknown", opening()),
         ("tunnel-2 is Down", moved_but(|it| it.routes[0].paths[1].set_verdict(Verdict::Down))),
-        // An older node calls a standby `Up`.
         ("tunnel-2 is without its address", moved_but(|it| it.routes[0].paths[1].standby = true)),
         ("private-1", moved_but(|it| it.routes[1].observed = "tunnel-1".into())),
         ("private-1", moved_but(|it| it.routes[1].observed.clear())),
@@ -175,7 +181,7 @@ fn a_move_is_finished_only_when_traffic_flows_on_the_new_path() {
 #[test]
 fn a_move_fails_when_the_address_comes_back() {
     for command in MOVES {
-        let fake = fake(vec![shared_on(1), shared_on(1), opening(), shared_on(1)]);
+        let fake = fake(vec![shared_on(1), shared_on(1), opening(), came_back()]);
         let ran = against(&[&fake], command);
         let warning = "strongswan-1 is still needed, and must not be rebooted";
         assert!(ran.code == 1 && ran.err.contains(warning), "{ran:?}");
@@ -204,7 +210,7 @@ fn a_fault_refuses_a_move_only_if_it_is_still_there_after_the_command() {
 
 #[test]
 fn an_old_view_does_not_show_that_the_address_has_come_back() {
-    let stale = StatusReply { answered: scenes::no_quorum().answered, ..shared_on(1) };
+    let stale = StatusReply { answered: scenes::no_quorum().answered, ..came_back() };
     let ran = against(&[&fake(vec![shared_on(1), opening(), stale, shared_on(2)])], &DRAIN);
     assert_eq!(ran.code, 0, "{ran:?}");
 }
@@ -224,7 +230,7 @@ fn a_restart_fails_when_the_address_comes_back_before_the_stop() {
         Say::This(status)
     };
     let fake = Fake::start(Play {
-        status: [shared_on(1), opening(), shared_on(1)].map(requested).into(),
+        status: [shared_on(1), opening(), came_back()].map(requested).into(),
         operate: accepted(),
         history: vec![Say::This(HistoryReply { answered: scenes::linearizable(), events: vec![] })],
         ..Play::default()

@@ -3,7 +3,6 @@
 use super::{Access, hash};
 use crate::admin::member_change::node_of;
 use crate::admin::operation::name;
-use crate::compat;
 use crate::rights::may_change_access;
 use arbiter_access::VALID_MS_MAX;
 use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText, is_name_of_root};
@@ -155,7 +154,6 @@ impl Access {
     fn read_node_revocation(&self, name: &str) -> Result<AccessChange, Status> {
         self.require_tls()?;
         let state = self.state();
-        compat::require_member_records(&state)?;
         Ok(AccessChange::RevokeNode { node: node_of(&state.policy, name)?.id })
     }
 
@@ -169,7 +167,7 @@ impl Access {
             ));
         }
         let state = self.state();
-        if !state.ends_all_trust() {
+        if !state.takes_new_entries() {
             return Err(Status::unavailable("the cluster has only just started, or a node needs an upgrade"));
         }
 

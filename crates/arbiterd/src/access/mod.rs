@@ -13,7 +13,6 @@ mod upkeep;
 pub(crate) use services::GUEST_REQUEST_BYTES;
 
 use crate::admin::forward::{Peers, write_error};
-use crate::compat;
 use crate::policy_file::PolicyFile;
 use crate::rights::unconfirmed;
 use crate::trust::Trust;
@@ -32,7 +31,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tonic::{Code, Status};
+use tonic::Status;
 
 /// How long a follower waits for a change that its leader has committed. The next heartbeat brings it.
 const APPLIED_WITHIN: Duration = Duration::from_secs(1);
@@ -153,8 +152,8 @@ impl Access {
 
     async fn commit_as_leader(&self, change: AccessChange, by: &str) -> Result<Arc<AccessList>, Status> {
         let state = self.state();
-        if !compat::has_access_list(&state) {
-            return Err(self.too_old());
+        if state.cluster_id.is_none() {
+            return Err(Status::unavailable("the cluster has only just formed"));
         }
         // Tokens and nodes make these by themselves. All others are made by people.
         if !matches!(
@@ -170,16 +169,6 @@ impl Access {
         self.propose(change, by).await?;
         self.adopt_log();
         Ok(Arc::clone(&self.state().access))
-    }
-
-    /// A cluster that was formed without all of its nodes raises its rules a moment later.
-    fn too_old(&self) -> Status {
-        if self.trust.has_joined() {
-            return Status::unavailable("the cluster has only just formed");
-        }
-        Status::failed_precondition(
-            "this needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed",
-        )
     }
 
     async fn propose(&self, change: AccessChange, by: &str) -> Result<(), Status> {
@@ -205,10 +194,7 @@ impl Access {
         by: &str,
     ) -> Result<Arc<AccessList>, Status> {
         let request = v1::ProposeAccessRequest { change_json: to_json(change)?, by: by.to_owned() };
-        let reply = self.peers.access(leader)?.propose(request).await.map_err(|status| match status.code() {
-            Code::Unimplemented => self.too_old(),
-            _ => write_error(status),
-        });
+        let reply = self.peers.access(leader)?.propose(request).await.map_err(write_error);
 
         let list: AccessList = from_json(&reply?.into_inner().json)?;
 

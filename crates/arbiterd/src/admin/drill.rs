@@ -1,6 +1,5 @@
 //! Converts the newest drill, and what has been proved, to gRPC messages.
 
-use crate::compat;
 use arbiter_control::Snapshot;
 use arbiter_core::command::DrillMove;
 use arbiter_core::evidence::Verdict;
@@ -53,9 +52,7 @@ pub(super) fn proofs(snapshot: &Snapshot) -> Vec<v1::PathProof> {
         path: path.to_string(),
         up: judgement.verdict == Verdict::Up && judgement.assessed.fault().is_none(),
         proved_wall_ms: state.proved.get(path).map(|at| at.0),
-        unverified: compat::verifies_drills(state)
-            && state.proved.contains_key(path)
-            && !state.verified.contains(path),
+        unverified: state.proved.contains_key(path) && !state.verified.contains(path),
     });
     proofs.collect()
 }

@@ -1,7 +1,6 @@
 //! A requested change of the membership: how it is read, and what it would do.
 
 use super::operation;
-use crate::compat;
 use arbiter_control::Snapshot;
 use arbiter_core::access::AccessChange;
 use arbiter_core::command::{Action, Applied, Command, EntryId, MemberStep, Proposal, Refusal};
@@ -90,7 +89,6 @@ pub(super) fn preview_revocation(
     name: &str,
 ) -> Result<Revocation, Status> {
     let state = &snapshot.state;
-    compat::require_member_records(state)?;
     let node = node_of(&state.policy, name)?.id;
     if let Err(error) = raft.may_replace(node) {
         return Err(Status::failed_precondition(error.words(&|node| state.policy.node_name(node))));
@@ -125,8 +123,7 @@ fn routes_that_stay(state: &ClusterState, node: NodeId, preview: &Preview) -> Op
     }
 
     let routes = name_list(staying.into_iter(), ROUTES_NAMED);
-    let until = if state.ends_all_trust() { "a move is possible" } else { "all nodes are upgraded" };
-    Some(format!("the traffic of {routes} goes on entering {} until {until}", gateway.id))
+    Some(format!("the traffic of {routes} goes on entering {} until a move is possible", gateway.id))
 }
 
 /// What the operator should know before the change.
@@ -164,14 +161,6 @@ fn replacement_cautions(snapshot: &Snapshot, node: NodeId) -> Vec<String> {
     } else if state.awaits_disk(node) && snapshot.view.members.contains_key(&node) {
         cautions.push(format!("no disk is recorded for {name}: it can join without this command"));
     }
-    if state.has_member_records()
-        && !state.ends_all_trust()
-        && state.access.expects_host(node, snapshot.wall_ms)
-    {
-        cautions.push(format!(
-            "a token waits for a new host of {name}, so its old key ends: only `arbiterd join` brings it back"
-        ));
-    }
     cautions
 }
 
@@ -187,7 +176,6 @@ pub(super) fn read(
             return Ok(replacement(snapshot, raft, node_of(policy, &readmit.node)?));
         }
         Some(Wire::ReadmitAt(v1::ReadmitAt { node, address })) => {
-            compat::require_member_records(&snapshot.state)?;
             let node = node_of(policy, &node)?.id;
             let address = operation::name("address", address)?;
             return Ok(usable(snapshot, node, &address).map(|()| Change::Readmit(node, Some(address))));
@@ -215,10 +203,7 @@ fn replacement(snapshot: &Snapshot, raft: &RaftNode, node: &NodePolicy) -> Resul
     if access.needs_token(node.id) && !access.expects_host(node.id, snapshot.wall_ms) {
         return Err(Refusal::NeedsToken { name: node.name.clone() }.to_string());
     }
-    if snapshot.state.ends_all_trust()
-        && access.expects_host(node.id, snapshot.wall_ms)
-        && runs_with_its_disk(snapshot, node.id)
-    {
+    if access.expects_host(node.id, snapshot.wall_ms) && runs_with_its_disk(snapshot, node.id) {
         return Err(format!(
             "a token waits for a new host of {0}, but the old one still runs, and would take the place again. `sudo arbiterd join` with that \
              token replaces it without this command. `arbiterctl access revoke {0}` ends the trust in it now",

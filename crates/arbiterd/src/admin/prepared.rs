@@ -3,7 +3,6 @@
 use super::long_work::LongWork;
 use super::operation::{self, NAME_LIMIT, Prepared};
 use super::{AdminService, unavailable};
-use crate::compat;
 use arbiter_core::command::Operation;
 use arbiter_core::policy::Gateway;
 use arbiter_proto::v1::operate_request::Operation as Wire;
@@ -30,7 +29,6 @@ impl AdminService {
 
         let state = Arc::clone(&self.raft.state().borrow());
         let operation = operation::fitted_to(operation, &state);
-        let operation = compat::for_rules(operation, state.rules_version)?;
         operation::check_cluster_name(&operation, self.raft.cluster_name())?;
         let (operation, cautions) = self.own_alarms.tables.complete(operation, &state).await;
 

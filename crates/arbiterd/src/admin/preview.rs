@@ -3,7 +3,7 @@
 use super::author::author_in;
 use super::events::{action_subject, action_text};
 use super::operation::Prepared;
-use super::{AdminService, forward, forwarded, member_change, operation};
+use super::{AdminService, forward, forwarded, member_change, operation, secrets};
 use crate::unmanaged_routes;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Applied, Operation};
@@ -66,10 +66,13 @@ impl AdminService {
     ) -> Result<v1::PreviewReply, Status> {
         let Prepared { operation: asked, terms, cautions, .. } =
             self.prepare(request.operation, &self.previews).await?;
-        let operation = match operation::judged(&snapshot, asked.clone(), terms, &self.notifications.channels)
-        {
+        let channels = &self.notifications.channels;
+        let operation = match operation::judged(&snapshot, asked.clone(), terms, channels) {
             Ok(operation) => operation,
-            Err(refusal) => return Ok(refused(refusal.to_string())),
+            Err(refusal) => {
+                let lacks_secret = secrets::require(&asked, &snapshot.state.policy, channels).is_err();
+                return Ok(v1::PreviewReply { lacks_secret, ..refused(refusal.to_string()) });
+            }
         };
 
         // With a thousand routes this takes as long as some tens of plans.

@@ -2,10 +2,11 @@
 
 use super::service::run;
 use anyhow::{Context, bail, ensure};
-use arbiter_config::{Config, Ipv4Net};
+use arbiter_config::Config;
 use arbiter_core::ids::NodeId;
-use arbiter_linux::{Arrival, Net, Way};
+use arbiter_linux::{Arrival, Way};
 use arbiter_setup::tunnels::{Link, render_link};
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -65,7 +66,8 @@ fn link(config: &Config) -> anyhow::Result<Link> {
 
     let tunnels = tunnels(config)?;
     let others = policy.gateways.iter().filter(|it| it.node != me).map(|it| address_of(config, it.node));
-    let inside = detour.address(me).and_then(|address| Ipv4Net::new(address, detour.network.prefix_len()));
+    let inside =
+        detour.address(me).and_then(|address| Ipv4Net::new(address, detour.network.prefix_len()).ok());
     Ok(Link {
         own: address_of(config, me)?,
         others: others.collect::<anyhow::Result<_>>()?,
@@ -91,21 +93,19 @@ fn address_of(config: &Config, node: NodeId) -> anyhow::Result<Ipv4Addr> {
 fn tunnels(config: &Config) -> anyhow::Result<BTreeMap<Option<String>, Vec<Ipv4Net>>> {
     let from_vpc = Arrival::from_vpc()?.context("this host needs a default route into the VPC")?;
     let mut tunnels: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (first, prefix_len) in destinations(config)? {
-        let interface = match from_vpc.way_into((first, prefix_len))? {
+    for network in destinations(config)? {
+        let interface = match from_vpc.way_into(network)? {
             Way::Leaves { table: STRONGSWAN, .. } => None,
             Way::Leaves { interface, .. } if interface != from_vpc.interface => Some(interface),
-            _ => bail!(
-                "packets for {first}/{prefix_len} enter no tunnel here: bring it up, and turn on IP forwarding"
-            ),
+            _ => bail!("packets for {network} enter no tunnel here: bring it up, and turn on IP forwarding"),
         };
-        tunnels.entry(interface).or_default().extend(Ipv4Net::new(first, prefix_len));
+        tunnels.entry(interface).or_default().push(network);
     }
     ensure!(!tunnels.is_empty(), "no route can take a detour: that needs an IPv4 network outside the VPC");
     Ok(tunnels)
 }
 
-fn destinations(config: &Config) -> anyhow::Result<BTreeSet<Net>> {
+fn destinations(config: &Config) -> anyhow::Result<BTreeSet<Ipv4Net>> {
     let (policy, own) = (&config.policy, address_of(config, config.local.id)?);
     let gateway = policy.gateway_of_node(config.local.id).map(|gateway| &gateway.id);
 

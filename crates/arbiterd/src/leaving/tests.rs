@@ -56,7 +56,7 @@ fn a_node_waits_for_routes_that_move_and_not_for_those_that_stay() {
     // Nothing is planned: no other path is better.
     assert_eq!(groups(&here, &Plan::default(), &now), ["", "private-2", "private-1"]);
     // A leader has proposed the change, so it is not planned again.
-    let resource = here.resource_of(here.policy.route(&"private-1".into()).expect("it is in the example"));
+    let resource = here.policy.route(&"private-1".into()).expect("it is in the example").resource();
     let proposed = PlanInputs { in_flight: [resource].into(), ..now.clone() };
     assert_eq!(groups(&here, &Plan::default(), &proposed), ["private-1", "private-2", ""]);
     // In observe mode a plan is only advice.

@@ -7,6 +7,9 @@ use arbiterctl::cli::Cli;
 use arbiterctl::exit::Exit;
 use arbiterctl::{Environment, Terminal};
 use clap::Parser;
+use serde_json::Value;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 
 /// Runs `arbiterctl` against all nodes. Returns its exit code and its output.
 pub async fn arbiterctl(cluster: &Cluster, words: &[&str]) -> (Exit, String) {
@@ -47,7 +50,6 @@ async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
             Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: toml.clone(), ..Default::default() }),
         )
         .await;
-    cluster.until_status(ONE, "rules with reasons", |status| status.rules_version >= 6).await;
     for (command, explained, recorded) in
         [("switchover", "switched", "switch over"), ("pin", "pinned", "pin")]
     {
@@ -76,10 +78,7 @@ async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
         cluster.start_node(member);
     }
     let new_cluster = |status: &v1::StatusReply| {
-        is_linearizable(status)
-            && status.policy_version == 1
-            && status.voters_heard == 3
-            && status.rules_version >= 6
+        is_linearizable(status) && status.policy_version == 1 && status.voters_heard == 3
     };
     let status = cluster.until_status(ONE, "a new cluster, formed from the file", new_cluster).await;
     assert_ne!(status.cluster_id, old);
@@ -103,4 +102,41 @@ async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     let (exit, said) = arbiterctl(&cluster, &["history", "--backup", &file]).await;
     assert!(exit == Exit::Ok && said.contains(&format!("the cluster is formed: {old}")), "{said}");
+}
+
+/// The cluster is paused, because its EC2 has only a part of what these policies name.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_backup_of_each_release_is_restored_whole() {
+    let cluster = Cluster::start(&Plan::default()).await;
+    says(&cluster, "pause --reason restores --yes", Exit::Ok, "").await;
+    let secrets = cluster.folder().join("notify");
+    std::fs::create_dir_all(&secrets).unwrap();
+    for (name, content) in [("slack", "http://127.0.0.1:1/slack"), ("page-somebody", "#!/bin/sh\n")] {
+        std::fs::write(secrets.join(name), content).unwrap();
+        std::fs::set_permissions(secrets.join(name), Permissions::from_mode(0o700)).unwrap();
+    }
+
+    for recording in arbiter_releases::all() {
+        let file = recording.file("backup.json").display().to_string();
+        let backup: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+
+        let (exit, said) = arbiterctl(&cluster, &["restore", &file, "--other-cluster", "--yes"]).await;
+        assert_eq!(exit, Exit::Ok, "{said}");
+        let status = cluster.confirmed_status(ONE).await;
+        assert_eq!(route_of(&status, "private-2").pinned, "tunnel-2", "{said}");
+        says(&cluster, "unpin private-2 --yes", Exit::Ok, "").await;
+
+        let (_, policy) = cluster.policy(ONE).await;
+        let saved = backup["toml"].as_str().unwrap().lines().filter(|line| *line != "name = \"vpn\"");
+        let lost: Vec<&str> = saved.filter(|line| !policy.lines().any(|now| now == *line)).collect();
+        assert_eq!(lost, [""; 0], "{recording:?}");
+
+        let (_, history) =
+            arbiterctl(&cluster, &["history", "--backup", &file, "--limit", "1000", "-o", "json"]).await;
+        let shown: Value = serde_json::from_str(&history).unwrap();
+        let summaries = |document: &Value| -> Vec<Value> {
+            document["events"].as_array().unwrap().iter().map(|event| event["summary"].clone()).collect()
+        };
+        assert_eq!(summaries(&shown), summaries(&backup), "{recording:?}");
+    }
 }

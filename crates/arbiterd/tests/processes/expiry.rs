@@ -23,7 +23,6 @@ async fn after_pki_keep_expired_nodes_restart_replace_a_disk_and_fail_over() {
     let credentials = cluster.pki.as_ref().unwrap().person("arbiter://test/admin/admin");
     cluster.ask_as(&credentials.accepting(Servers::AlsoExpired));
     cluster.until_well().await;
-    cluster.until_newest_rules().await;
     let (admin, leaver) = (cluster.admin("admin"), cluster.admin("leaver"));
     admin.ctl("pki keep").await.says(0, "at any date");
     let last_days = Validity { not_before: wall_seconds() - 387 * 86_400, ..Validity::days(10) };
@@ -96,7 +95,7 @@ async fn the_rules_of_a_foreign_authority_hold_and_every_receiver_is_warned() {
     }
     cluster.ask_as(&credentials);
     ALL.into_iter().for_each(|member| cluster.start_node(member));
-    cluster.until_newest_rules().await;
+    cluster.until_well().await;
 
     admin.ctl("pki keep").await.says(1, "its rules hold");
     admin.ctl("access grant on-call").await.says(1, "its rules hold");

@@ -27,7 +27,6 @@ pub async fn start(receivers: impl Fn(&str) -> String) -> Cluster {
         cluster.start_node(member);
     }
     cluster.until_well().await;
-    cluster.until_newest_rules().await;
     cluster
 }
 

@@ -29,7 +29,7 @@ async fn addresses_that_displace_each_other_are_refused_but_nodes_that_have_them
         let text = text.replace(r#"["tunnel-2", "tunnel-1"]"#, r#"["tunnel-1", "tunnel-2"]"#);
         text.replace("mode = \"act\"", "mode = \"observe\"") + &address_toml("public", ADDRESS) + &second
     });
-    cluster.until_status(ONE, "all nodes", |it| it.voters_heard == 3 && it.rules_version >= 6).await;
+    cluster.until_status(ONE, "all nodes", |it| it.voters_heard == 3).await;
 
     let (file, correction) = (cluster.folder().join("cluster.toml"), "`associate_with`");
     for node in [&[][..], &["--node", ONE.name()]] {

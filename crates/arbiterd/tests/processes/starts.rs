@@ -131,7 +131,10 @@ async fn the_certificates_of_a_file_are_checked_if_they_are_on_this_host() {
     assert!(code == Some(1) && text.contains("a certificate of `arbiter://vpn/node/3` is needed"), "{text}");
     std::fs::write(&made.certificate, "half of i").unwrap();
     let (code, text) = check(&[]).await;
-    assert!(code == Some(1) && text.contains("pki/node-1.crt: there is no certificate in it"), "{text}");
+    assert!(
+        code == Some(1) && text.contains("pki/node-1.crt: there is no certificate in PEM in it"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -225,7 +228,7 @@ async fn a_node_that_starts_alone_notifies_systemd_and_is_not_ready() {
     let mut said = [0; 64];
     let length =
         tokio::time::timeout(PATIENCE, socket.recv(&mut said)).await.expect("it tells systemd").unwrap();
-    assert_eq!(&said[..length], b"READY=1");
+    assert_eq!(&said[..length], b"READY=1\n");
     process.signal(Signal::TERM).unwrap();
     assert!(process.end(PATIENCE).await.unwrap().success());
     let text = std::fs::read_to_string(log).unwrap();

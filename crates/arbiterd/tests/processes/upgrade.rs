@@ -1,17 +1,17 @@
-//! A rolling upgrade, node by node.
+//! Upgrades: node by node from the last release, and all at once from any.
 //!
 //! `scripts/upgrade-test` names the `arbiterd` of a released version in `EARLIER_ARBITERD`. Without it, the nodes begin with this version,
-//! and the test shows that a rolling restart keeps the cluster working.
+//! and the tests show that a restart keeps the cluster working.
 
 use crate::cluster::{ALL, Cluster, Node, ONE, Plan, TWO, WITNESS};
 use crate::recover::{add, promote, recover_by};
-use arbiter_core::state::RULES_VERSION;
+use arbiter_core::state::{LAST_RELEASED_RULES, RULES_VERSION};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_raft::LogBounds;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// A cluster in the middle of an upgrade.
 struct Mixed {
@@ -25,7 +25,6 @@ impl Mixed {
     async fn start() -> Self {
         let earlier = std::env::var_os("EARLIER_ARBITERD").unwrap_or(env!("CARGO_BIN_EXE_arbiterd").into());
         let cluster = Cluster::prepare(&Plan::default()).await;
-        remove_new_keys(&cluster.folder().join("cluster.toml"));
         let mut mixed = Self { cluster, earlier: earlier.into(), upgraded: BTreeSet::new() };
 
         for member in ALL {
@@ -43,11 +42,15 @@ impl Mixed {
         }
     }
 
+    async fn stop(&mut self, member: Node) {
+        self.cluster.signal(member, Signal::TERM);
+        assert!(self.cluster.ended(member).await.success());
+    }
+
     /// Does what the package does. No route may move for it.
     async fn upgrade(&mut self, member: Node) {
         let calls_before = self.cluster.mutations().len();
-        self.cluster.signal(member, Signal::TERM);
-        assert!(self.cluster.ended(member).await.success());
+        self.stop(member).await;
 
         self.upgraded.insert(member);
         self.start_node(member);
@@ -124,13 +127,6 @@ impl Mixed {
     }
 }
 
-/// Leaves a file that each released version accepts.
-fn remove_new_keys(file: &Path) {
-    let text = std::fs::read_to_string(file).unwrap();
-    let kept: String = text.split_inclusive('\n').filter(|line| !line.starts_with("subnets = ")).collect();
-    std::fs::write(file, kept).unwrap();
-}
-
 fn applied(status: &v1::StatusReply) -> u64 {
     status.answered.as_ref().unwrap().applied
 }
@@ -156,6 +152,43 @@ async fn a_cluster_works_in_each_state_of_a_rolling_upgrade() {
     mixed.cluster.until_status(ONE, "the newest rules", |status| status.rules_version == RULES_VERSION).await;
     mixed.fails_over(TWO, ONE).await;
     mixed.cluster.check_safety_after(checked_calls).await;
+}
+
+/// One route is away from home meanwhile. Somebody has first tried one node alone, as for a rolling upgrade.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_route_moves_when_all_nodes_are_upgraded_at_once() {
+    let mut mixed = Mixed::start().await;
+    mixed.fails_over(WITNESS, ONE).await;
+    let pin = v1::Pin { route: "private-2".to_owned(), path: "tunnel-1".to_owned(), reason: String::new() };
+    mixed.cluster.accepted(WITNESS, Operation::Pin(pin)).await;
+    let before = mixed.cluster.until_on(WITNESS, "private-2", "tunnel-1").await;
+    let calls_before = mixed.cluster.mutations().len();
+
+    mixed.stop(ONE).await;
+    mixed.upgraded.extend(ALL);
+    mixed.start_node(ONE);
+    if before.rules_version < LAST_RELEASED_RULES {
+        mixed.cluster.until_logged(ONE, "stop `arbiterd` on all nodes").await;
+    } else {
+        mixed.cluster.until_all_heard(ONE).await;
+    }
+
+    for member in ALL {
+        mixed.stop(member).await;
+    }
+    for member in ALL {
+        mixed.start_node(member);
+    }
+    let mut cluster = mixed.cluster;
+    cluster.until_status(ONE, "the newest rules", |status| status.rules_version == RULES_VERSION).await;
+    let after = cluster.until_on(WITNESS, "private-2", "tunnel-1").await;
+    assert_eq!(after.cluster_id, before.cluster_id);
+
+    // The first call since the upgrade is the one that is asked for.
+    cluster.accepted(ONE, Operation::Unpin(v1::Unpin { route: "private-2".to_owned() })).await;
+    cluster.until_well().await;
+    assert_eq!(cluster.mutations().len(), calls_before + 1);
+    cluster.check_safety().await;
 }
 
 /// The earlier version has brought one node back in its way. Its snapshot names the survivor as the only voter.

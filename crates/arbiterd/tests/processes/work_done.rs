@@ -124,7 +124,6 @@ pub async fn start_with_address(cluster: &mut Cluster, change: impl FnOnce(Strin
     });
     let is_ready = |status: &v1::StatusReply| {
         status.voters_heard == 3
-            && status.rules_version >= 6
             && status.held.is_empty()
             && status.routes.iter().filter(|route| route.right).count() == 3
     };

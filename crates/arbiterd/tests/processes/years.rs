@@ -57,7 +57,6 @@ async fn nodes_whose_log_nobody_reads_survive_sighup_and_fail_over() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_report_and_the_page_know_an_outage_after_a_restart_of_all_nodes() {
     let mut cluster = Cluster::start(&Plan { status_ports: true, ..Plan::default() }).await;
-    cluster.until_newest_rules().await;
     let admin = cluster.admin("admin");
     admin.ctl("members").await.says(0, env!("CARGO_PKG_VERSION"));
     cluster.fails_over().await;

@@ -6,7 +6,8 @@
 use super::machine::{Machine, Service};
 use super::topology::{Host, SIDES, SITE_NET, Side, VPC_NET};
 use anyhow::Context;
-use arbiter_setup::tunnels::{End, Ipv4Net, Secret, Tunnel, TunnelName, render};
+use arbiter_setup::tunnels::{End, Secret, Tunnel, TunnelName, render};
+use ipnet::Ipv4Net;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -232,7 +233,7 @@ mod tests {
             ] {
                 assert_eq!((end.id.to_string().as_str(), end.public.to_string().as_str()), (public, public));
                 assert_eq!(end.private, Some(private.parse().unwrap()));
-                assert_eq!(end.inside.address.to_string(), inner);
+                assert_eq!(end.inside.addr().to_string(), inner);
             }
         }
     }

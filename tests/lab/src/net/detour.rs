@@ -5,7 +5,8 @@
 use super::machine::Machine;
 use super::topology::{Host, SIDES, SITE_NET};
 use anyhow::Context;
-use arbiter_setup::tunnels::{Ipv4Net, Link, render_link};
+use arbiter_setup::tunnels::{Link, render_link};
+use ipnet::Ipv4Net;
 
 /// The section of `cluster.toml`.
 pub(super) const SECTION: &str = "\n[detour]\n";

@@ -6,8 +6,8 @@ use super::lab::Lab;
 use super::machine::Pids;
 use super::topology::{Host, SIDES, Side};
 use anyhow::Context;
-use arbiter_setup::tunnels::Ipv4Net;
 use clap::ValueEnum;
+use ipnet::Ipv4Net;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -268,10 +268,10 @@ fn of_table(table: &str) -> ReturnRoutes {
 
 /// The kernel uses the most specific route, and of several such the first.
 fn router_to(table: &str, host: Host) -> Option<&'static str> {
-    let address = host.address().parse().ok()?;
+    let address: std::net::Ipv4Addr = host.address().parse().ok()?;
     let routes = table.lines().filter_map(|line| {
         let network: Ipv4Net = line.split_whitespace().next()?.parse().ok()?;
-        network.contains(address).then_some((network, line))
+        network.contains(&address).then_some((network, line))
     });
     let (_, route) = routes.min_by_key(|(network, _)| Reverse(network.prefix_len()))?;
 

@@ -1,10 +1,10 @@
 //! Route tables and routes.
 
 use super::refusal::Refusal;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::IpAddr;
 
 /// The destination of a route. CIDRs are in canonical form (no host bits), as in EC2.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -29,21 +29,10 @@ impl Destination {
                 "Value ({text}) for parameter destinationCidrBlock is invalid. This is not a valid CIDR block."
             ))
         };
-        let (address, length) = text.split_once('/').ok_or_else(wrong)?;
-        let length: u32 = length.parse().map_err(|_| wrong())?;
-        match address.parse().map_err(|_| wrong())? {
-            IpAddr::V4(address) if length <= 32 => {
-                let mask = u32::MAX.checked_shl(32 - length).unwrap_or(0);
-                let network = std::net::Ipv4Addr::from(u32::from(address) & mask);
-                Ok(Self::V4(format!("{network}/{length}")))
-            }
-            IpAddr::V6(address) if length <= 128 => {
-                let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
-                let network = std::net::Ipv6Addr::from(u128::from(address) & mask);
-                Ok(Self::V6(format!("{network}/{length}")))
-            }
-            _ => Err(wrong()),
-        }
+        Ok(match text.parse::<IpNet>().map_err(|_| wrong())?.trunc() {
+            IpNet::V4(network) => Self::V4(network.to_string()),
+            IpNet::V6(network) => Self::V6(network.to_string()),
+        })
     }
 
     /// The canonical form.

@@ -173,7 +173,7 @@ impl Kernel<'_> {
 
 fn client_of(route: &Route, number: u8) -> Ipv4Addr {
     let named = route.subnets.first().and_then(|subnet| subnet.ipv4());
-    named.map_or(Ipv4Addr::new(172, 17, number, 10), |(network, _)| Ipv4Addr::from(network.to_bits() + 10))
+    named.map_or(Ipv4Addr::new(172, 17, number, 10), |network| Ipv4Addr::from(network.addr().to_bits() + 10))
 }
 
 impl Tap for Kernel<'_> {

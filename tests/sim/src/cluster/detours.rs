@@ -9,8 +9,9 @@ use super::sim::Sim;
 use super::truth::number_of;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
-use arbiter_linux::{DetourHost, DetourRoutes, DetourTask, KernelError, Link, Net};
+use arbiter_linux::{DetourHost, DetourRoutes, DetourTask, KernelError, Link};
 use async_trait::async_trait;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -49,7 +50,7 @@ struct Kernel {
 impl Kernel {
     /// The world forgets them after a while, as the guard does.
     fn tell_the_world(&self) {
-        let entry = |(address, length): &Net, hop| Entry::new(&format!("{address}/{length}"), hop);
+        let entry = |network: &Ipv4Net, hop| Entry::new(&network.to_string(), hop);
         let through = (self.routes.through.iter())
             .filter_map(|(to, via)| entry(to, Hop::Gateway(number_of(node_at((*via).into())?)?)));
         let spared = self.routes.spared.iter().filter_map(|to| entry(to, Hop::Throw));
@@ -59,11 +60,15 @@ impl Kernel {
 
 #[async_trait]
 impl DetourHost for Kernel {
-    async fn check_link(&self, destinations: &[Net], _: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
+    async fn check_link(
+        &self,
+        destinations: &[Ipv4Net],
+        _: Option<Ipv4Addr>,
+    ) -> Result<Vec<Ipv4Net>, String> {
         Ok(destinations.to_vec())
     }
 
-    async fn check_own_tunnels(&self, destinations: &[Net]) -> Result<(), String> {
+    async fn check_own_tunnels(&self, destinations: &[Ipv4Net]) -> Result<(), String> {
         match self.sim.link {
             Some(LinkSetup::EndsAt(it)) if GATEWAYS[it] == self.node && !destinations.is_empty() => {
                 Err("the table for the link has no route".to_owned())
@@ -72,13 +77,17 @@ impl DetourHost for Kernel {
         }
     }
 
-    async fn masquerades(&self, destinations: &[Net], _: &[Net]) -> Result<Option<Ipv4Addr>, KernelError> {
-        Ok(destinations.first().map(|it| it.0).filter(|_| self.sim.link == Some(LinkSetup::Masquerading)))
+    async fn masquerades(
+        &self,
+        destinations: &[Ipv4Net],
+        _: &[Ipv4Net],
+    ) -> Result<Option<Ipv4Addr>, KernelError> {
+        Ok(destinations.first().map(Ipv4Net::addr).filter(|_| self.sim.link == Some(LinkSetup::Masquerading)))
     }
 
     /// The kernel has a route into the tunnel of each site but the last, whose network may contain the others.
-    async fn routed_within(&self, _: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
-        Ok((0..SITES - 1).map(|site| (host(site, 0), 16)).collect())
+    async fn routed_within(&self, _: &[Ipv4Net]) -> Result<BTreeSet<Ipv4Net>, KernelError> {
+        Ok((0..SITES - 1).map(|site| Ipv4Net::new_assert(host(site, 0), 16)).collect())
     }
 
     async fn present_detours(&self) -> Result<DetourRoutes, KernelError> {

@@ -170,7 +170,7 @@ fn name_subnets(policy: &mut Policy) {
 }
 
 fn in_vpc(third: u8, length: u8) -> Vec<Destination> {
-    Vec::from_iter(Destination::of_ipv4(([172, 16, third, 0].into(), length)))
+    Vec::from_iter(Destination::parse(&format!("172.16.{third}.0/{length}")))
 }
 
 /// Whether the manual promises forwarded probes for this route on all its paths.

@@ -1,15 +1,17 @@
 //! What the two ends of a tunnel must have in common, what must differ, and how tunnels can disturb each other.
 
-use crate::config::{Ipv4Net, TunnelConfig, TunnelName};
+use crate::config::{TunnelConfig, TunnelName};
+use crate::sections::networks::overlap;
 use arbiter_core::ids::GatewayId;
 use arbiter_core::policy::{Level, Policy, Problem, Route, suggestion};
+use ipnet::Ipv4Net;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// A tunnel with its place, for example `tunnels[0]`.
 type Placed = (String, TunnelConfig);
 
 /// EC2 instances reach the instance metadata, DNS and the time here.
-const SERVICES_OF_EC2: Ipv4Addr = Ipv4Addr::new(169, 254, 169, 0);
+const SERVICES_OF_EC2: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(169, 254, 169, 0), 24);
 
 pub(super) fn problems(tunnels: &[Placed], policy: &Policy) -> Vec<Problem> {
     let mut found = Found(Vec::new());
@@ -112,11 +114,11 @@ fn ends(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
 
 fn inside(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
     let TunnelConfig { inside, peer_inside, .. } = tunnel;
-    let others = || inside.hosts().filter(|host| *host != inside.address);
-    if others().next().is_none() || !is_host(*inside, inside.address) {
+    let others = || inside.hosts().filter(|host| *host != inside.addr());
+    if others().next().is_none() || !is_host(*inside, inside.addr()) {
         let message = format!("`{inside}` has no room for both ends, or is not the address of a host");
         found.error(place, "inside", message, "for example `inside = \"169.254.100.2/30\"`".to_owned());
-    } else if *peer_inside == inside.address || !is_host(*inside, *peer_inside) {
+    } else if *peer_inside == inside.addr() || !is_host(*inside, *peer_inside) {
         let message = format!("`{peer_inside}` can't be the other end of `{inside}`");
         let free = others().next().map_or_else(String::new, |free| format!("write `{free}`: "));
         found.error(
@@ -126,8 +128,7 @@ fn inside(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
             format!("{free}both ends need their own address in one subnet"),
         );
     }
-    let services = Ipv4Net::new(SERVICES_OF_EC2, 24);
-    if services.is_some_and(|services| services.overlaps(*inside)) {
+    if overlap(SERVICES_OF_EC2, *inside) {
         let message =
             format!("`{inside}` has addresses of EC2's own services, such as the instance metadata");
         found.error(
@@ -141,17 +142,14 @@ fn inside(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
 
 /// Whether an interface in this network can have the address. `hosts` is not searched, because it can be long.
 fn is_host(network: Ipv4Net, address: Ipv4Addr) -> bool {
-    let outermost = || {
-        let last = u32::from(network.network().address) | !u32::from(network.mask());
-        [network.network().address, last.into()]
-    };
-    network.contains(address) && (network.prefix_len() >= 31 || !outermost().contains(&address))
+    let is_outermost = address == network.network() || address == network.broadcast();
+    network.contains(&address) && (network.prefix_len() >= 31 || !is_outermost)
 }
 
 fn networks(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
     let TunnelConfig { networks, peer_networks, .. } = tunnel;
     for (i, far) in peer_networks.iter().enumerate() {
-        if let Some(near) = networks.iter().find(|near| near.overlaps(*far)) {
+        if let Some(near) = networks.iter().find(|near| overlap(**near, *far)) {
             let message = format!("`{far}` overlaps `{near}`, which is on the gateway's side");
             let help = "each address belongs to one side: list smaller networks".to_owned();
             found.error(place, &format!("peer_networks[{i}]"), message, help);
@@ -160,7 +158,7 @@ fn networks(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
     let sides = [("networks", networks, tunnel.public), ("peer_networks", peer_networks, tunnel.peer)];
     for (field, networks, public) in sides {
         let IpAddr::V4(public) = public else { continue };
-        for (i, network) in networks.iter().enumerate().filter(|(_, network)| network.contains(public)) {
+        for (i, network) in networks.iter().enumerate().filter(|(_, network)| network.contains(&public)) {
             let message = format!(
                 "`{network}` contains `{public}`, the public address of the same end: the tunnel would carry its own packets"
             );
@@ -190,7 +188,7 @@ fn routes(found: &mut Found, place: &str, tunnel: &TunnelConfig, policy: &Policy
 
 /// Whether one of the networks has all addresses of another one.
 fn covers(networks: &[Ipv4Net], other: Ipv4Net) -> bool {
-    networks.iter().any(|network| network.covers(other))
+    networks.iter().any(|network| network.contains(&other))
 }
 
 /// After a failover, the answers need the other tunnel, too.
@@ -239,7 +237,7 @@ fn interfaces(found: &mut Found, place: &str, all: &[Placed], earlier: &TunnelCo
         let help = free.map_or_else(String::new, |free| format!("write `if_id = {free}`"));
         found.error(place, "if_id", message, help);
     }
-    if earlier.inside.overlaps(tunnel.inside) {
+    if overlap(earlier.inside, tunnel.inside) {
         let message =
             format!("this tunnel and that of `{}` share an end, and have the same subnet", earlier.path);
         found.error(place, "inside", message, "use another subnet, such as the next `/30`".to_owned());

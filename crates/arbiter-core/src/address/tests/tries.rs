@@ -250,28 +250,6 @@ fn a_restart_waits_until_the_address_works_on_the_other_gateway() {
 }
 
 #[test]
-fn a_cluster_with_an_older_node_still_fails_over_and_rests() {
-    let mut cluster = cluster();
-    cluster.state.rules_version = 6;
-    assert_eq!(moves_within(&mut cluster, 70, &[]), [0, 30, 60]);
-    assert!(cluster.state.assignments.values().all(|it| it.tries == Default::default()));
-}
-
-#[test]
-fn the_failed_drain_of_earlier_rules_becomes_a_hold_down() {
-    let mut cluster = cluster();
-    cluster.state.rules_version = 7;
-    drain(&mut cluster);
-    assert_eq!(moves_within(&mut cluster, 100, &[1]), [0, 10]);
-    assert!(cluster.state.hold_downs.is_empty());
-
-    cluster.state.follow_rules(cluster.state.applied, 9);
-    assert_eq!(cluster.state.assignments[&route(ADDRESS)].tries.failed, None);
-    assert_eq!(cluster.state.black_hole(&tunnel(2)).map(|hold| hold.failures), Some(1));
-    assert_eq!(moves_within(&mut cluster, 600, &[1]), [0_u64; 0], "nobody has asked again");
-}
-
-#[test]
 fn the_traffic_of_a_try_is_stopped_while_strongswan_has_no_tunnel() {
     let mut cluster = moved(Cause::Switchover);
     let probes = std::sync::Arc::make_mut(&mut cluster.state.policy).probes.iter_mut();

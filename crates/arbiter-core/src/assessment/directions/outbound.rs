@@ -5,7 +5,6 @@ use crate::assessment::Failure;
 use crate::evidence::{Ending, Verdict};
 use crate::ids::{GatewayId, PathId, ProbeId, RouteId};
 use crate::policy::{Path, ProbeKind, ProbeRole, Route, Target};
-use crate::report;
 use crate::verdict::{Caveat, Judgement, Viability};
 use std::collections::BTreeMap;
 
@@ -25,8 +24,6 @@ pub(crate) enum Outbound<'a> {
     /// Its probes can't tell.
     Undecided,
     Detour(Detour<'a>),
-    /// The gateway has more detours than its report names.
-    UnnamedDetour(&'a GatewayId, &'a report::Detour),
     AdvisoryProbeLost {
         probe: &'a ProbeId,
         /// A required probe sends packets, and these pass.
@@ -132,9 +129,7 @@ impl<'a> Directions<'a> {
         if !forwards || self.dropping.contains_key(from) {
             return None;
         }
-        let Some(through) = report.detour.through.get(&route.network()?) else {
-            return (report.detour.unnamed > 0).then_some(Outbound::UnnamedDetour(from, &report.detour));
-        };
+        let through = report.detour.through.get(&route.network()?)?;
 
         let is_there =
             |id: &&PathId| self.policy.path(id).and_then(|path| path.gateway.as_ref()) == Some(through);

@@ -101,7 +101,7 @@ impl Case<'_, '_> {
         };
         match self.plan.viability(&path.id) {
             Viability::Dead => false,
-            Viability::Failing => now == Viability::Dead && state.leaves_dead_gateways(),
+            Viability::Failing => now == Viability::Dead,
             // Of two paths about which nothing is known, the route does not go to one whose gateway may be dead, or whose
             // probes have only just begun.
             Viability::Unsure if now == Viability::Unsure && found.is_some() => {
@@ -155,12 +155,12 @@ impl Case<'_, '_> {
         let last = assignment.own.back().filter(|own| own.after == path.target);
         let Some(last) = last.filter(|own| own.outcome != Some(Outcome::Done)) else { return };
         let wait_ms = reissue_wait_ms(state, assignment);
-        let may_repeat = state.repeats_unread_calls() && !planted(Bug::RepeatsWaitForReads);
+        let may_repeat = !planted(Bug::RepeatsWaitForReads);
         // The last read may be older than several calls. On whichever of its paths the route is, a living gateway is no worse.
         let is_dead = |id: &PathId| self.plan.viability(id) == Viability::Dead;
-        let is_last_alive = state.leaves_dead_gateways()
-            && last.before.as_ref().is_some_and(|it| state.policy.path_by_target(self.route, it).is_some())
-            && self.route.paths.iter().all(|id| is_dead(id) != (*id == path.id));
+        let is_last_alive =
+            last.before.as_ref().is_some_and(|it| state.policy.path_by_target(self.route, it).is_some())
+                && self.route.paths.iter().all(|id| is_dead(id) != (*id == path.id));
         if may_repeat && (is_last_alive || self.is_worth_a_call(path)) && now.since_ms(last.at) >= wait_ms {
             let why = "the last call was not acknowledged, and the route can't be read".to_owned();
             self.plan_move(&path.id, Cause::Reissue, vec![why]);
@@ -170,10 +170,10 @@ impl Case<'_, '_> {
     /// Nobody can read the route. When it was last read, somebody had moved it to a path that does not work now. If it is back meanwhile, the
     /// repair does no harm.
     fn repair_unread(&mut self, assignment: &Assignment, path: &Path) {
-        let Situation { state, now, .. } = *self.situation;
-        let Some(facts) = self.facts.filter(|_| state.repairs_unread_routes()) else { return };
+        let now = self.situation.now;
+        let Some(facts) = self.facts else { return };
         let Some(seen) = facts.target.as_ref().filter(|seen| **seen != path.target) else { return };
-        let fails = self.found_on().is_some_and(|found| !self.plan.is_recorded_up(state, &found.id));
+        let fails = self.found_on().is_some_and(|found| !self.plan.is_up(&found.id));
         // A call that was not acknowledged is repeated instead. A read soon after a call may show old data, but no later read will tell.
         let was_read =
             |own: &OwnIntent| own.outcome == Some(Outcome::Done) && now.since_ms(own.at) > facts.age_ms;
@@ -186,7 +186,7 @@ impl Case<'_, '_> {
     /// not help, so the route gets the next best path that is `Up` and whose target was not refused recently.
     fn instead_of_refused(&self, assignment: &Assignment, path: &Path) -> Option<(PathId, Vec<String>)> {
         let Situation { state, now, .. } = *self.situation;
-        if !state.leaves_refused_targets() || self.address().is_some() {
+        if self.address().is_some() {
             return None;
         }
         let refused = |target: &Target| {
@@ -249,9 +249,7 @@ impl Case<'_, '_> {
 
     /// The change is not repaired. But a route leaves a path of its own that fails, whoever has put it there.
     fn leave_if_it_fails(&mut self, assigned: &Path) {
-        let Some(found) = self.found_on().filter(|_| self.situation.state.leaves_found_paths()) else {
-            return;
-        };
+        let Some(found) = self.found_on() else { return };
         let state = self.situation.state;
         let is_there = |address: &Route| {
             let assignment = state.assignments.get(&address.id);

@@ -30,9 +30,6 @@ fn a_living_gateway_is_better_than_a_dead_one_although_no_probe_is_answered() {
     assert!(cluster.intends(set(1, Some(eni(1)), 2), Cause::Failover, &unanswered).is_err());
 
     let dead = unanswered.dead(1, 500);
-    let mut older = cluster.clone();
-    older.state.rules_version = 6;
-    assert_eq!(moves(&mut older, &dead), None, "an older node would refuse it");
     let id = cluster.grants(&cluster.only_action(&dead), &dead).unwrap();
     cluster.ended(id, failed());
     assert_eq!(moves(cluster.after(1_000), &dead), Some((tunnel(2), Cause::Reissue)));

@@ -57,7 +57,7 @@ fn a_route_leaves_a_bad_line_only_for_one_that_is_clearly_better() {
         assert_eq!(cluster.plan(&evidence).alarms(Code::BadLine), is_bad, "{what}");
     }
     let bad = with(&cluster, lossy(), good());
-    for other in [bad.clone().tunnel(2, Verdict::Up, 60_000), bad.clone().mute(2, 500), bad.for_rules(6)] {
+    for other in [bad.clone().tunnel(2, Verdict::Up, 60_000), bad.mute(2, 500)] {
         assert!(!moves(&cluster, &other, 2, Cause::BadLine));
     }
 }

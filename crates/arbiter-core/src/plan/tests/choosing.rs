@@ -326,11 +326,6 @@ fn a_frozen_route_leaves_a_dead_path_for_one_that_has_been_up_for_a_while() {
     assert!(cluster.plan(&dead.clone().tunnel(2, Up, 14_999)).actions.is_empty());
     let steady = dead.tunnel(2, Up, 15_000);
     assert_eq!(cluster.action_for(1, &steady), Some((tunnel(2), Cause::Failover)));
-    let mut older = cluster.clone();
-    older.state.rules_version = 2;
-    assert!(
-        older.intends(crate::fixture::set(1, None, 2), Cause::Failover, &steady.clone().unread(1)).is_err()
-    );
     assert_eq!(cluster.does(&steady).len(), 1);
 }
 

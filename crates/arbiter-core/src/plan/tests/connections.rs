@@ -62,7 +62,7 @@ struct Office {
 fn with_subnets() -> Policy {
     let mut policy = unprobed();
     for (route, third) in policy.routes.iter_mut().zip(1..) {
-        route.subnets.extend(Destination::of_ipv4(([172, 16, third, 0].into(), 24)));
+        route.subnets.extend(Destination::parse(&format!("172.16.{third}.0/24")));
     }
     policy
 }

@@ -52,11 +52,6 @@ fn a_manual_move_onto_a_path_that_fails_is_repaired_although_the_route_can_not_b
     assert!(cluster.intends(back(), Cause::DriftRepair, &unread).is_err());
 
     let fails = unread.tunnel_down(2, 9);
-    let mut older = cluster.clone();
-    older.state.rules_version = 5;
-    assert_eq!(older.action_for(1, &fails), None);
-    assert!(older.intends(back(), Cause::DriftRepair, &fails).is_err());
-
     assert_eq!(cluster.action_for(1, &fails), repair());
     cluster.does(&fails);
     assert_eq!(cluster.state.repairs(&route(1), cluster.state.log_now()), 1);

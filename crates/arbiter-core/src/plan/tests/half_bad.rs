@@ -34,9 +34,6 @@ fn a_required_probe_that_nobody_ever_answered_moves_no_route() {
     assert_eq!(cluster.action_for(1, &evidence), None);
     // The other probe still decides.
     assert_eq!(cluster.does(&evidence.clone().tunnel_down(1, 500)).len(), 1);
-    // Under older rules such a probe counts, because all nodes must decide alike.
-    let older = evidence.for_rules(2);
-    assert!(!older.nodes[&crate::ids::NodeId(1)].probes[&"mute".into()].unproven);
 }
 
 /// For example if the gateway is a new machine whose tunnel does not work, while another probe of the path is answered.

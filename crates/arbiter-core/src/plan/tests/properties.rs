@@ -66,7 +66,7 @@ fn s4(state: &ClusterState, evidence: &Evidence, action: &Action, cause: Cause) 
     let followed = state.preferred_path(on).map(|(path, _)| path.id.clone());
     let rank = |path: &PathId| (followed.as_ref() != Some(path), on.paths.iter().position(|it| it == path));
     let overrides = &state.overrides;
-    let wait_ms = state.failback_wait_ms(id, to, state.log_now());
+    let wait_ms = state.failback_wait_ms(to, state.log_now());
     // Somebody else may have moved it.
     let seen = evidence.routes.get(id).and_then(|facts| facts.target.as_ref());
     let found = seen.and_then(|seen| state.policy.path_by_target(on, seen)).map(|path| verdict(&path.id));

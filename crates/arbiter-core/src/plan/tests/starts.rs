@@ -58,17 +58,6 @@ fn an_instance_that_stops_again_after_each_start_is_started_at_growing_intervals
 }
 
 #[test]
-fn under_the_first_rules_an_acknowledged_start_ends_the_series() {
-    let mut cluster = Cluster::by_first_rules(&crate::fixture::policy());
-    let dead = Evidence::healthy(&cluster.state.policy).dead(1, LONG_MS);
-    cluster.does(&dead);
-    let dead = dead.points_at(1, 2);
-    cluster.does(&dead);
-    cluster.does(&dead.instance(1, InstanceState::Stopped, 9));
-    assert_eq!(cluster.state.instances[&instance(1)].start_tries, 0);
-}
-
-#[test]
 fn the_alarm_of_a_failing_start_says_what_ec2_says() {
     let (mut cluster, dead) = stopped();
     let fallen = dead.clone().stopped_by(1, NO_KEY, "Client error on launch");
@@ -164,9 +153,6 @@ fn an_instance_that_aws_stopped_stays_stopped_if_an_operator_wants_it() {
     let mut cluster = Cluster::formed(&policy_with(|policy| policy.gateways[0].remediate = false));
     let evidence = by_aws(&cluster);
     assert!(cluster.intends(start(1), Cause::StartOwed, &evidence).is_err());
-    let mut cluster = Cluster::by_first_rules(&crate::fixture::policy());
-    let evidence = by_aws(&cluster);
-    assert!(cluster.intends(start(1), Cause::StartOwed, &evidence).is_err(), "older nodes would refuse it");
 }
 
 #[test]

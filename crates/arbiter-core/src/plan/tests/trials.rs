@@ -266,16 +266,6 @@ fn two_routes_that_have_stopped_do_not_change_places() {
 }
 
 #[test]
-fn a_log_with_older_rules_has_no_trials() {
-    let mut cluster = Cluster::formed(&probed());
-    cluster.state.rules_version = 7;
-    cluster.told(drain());
-    acts(&mut cluster, answered);
-    assert_eq!(acts(cluster.after(LONG_MS), lost_for(LONG_MS)), []);
-    assert_eq!(cluster.state.assignments[&route(1)].trial, None);
-}
-
-#[test]
 fn without_failback_only_an_operator_brings_a_route_home() {
     proves("choose.manual-failback");
     let mut cluster = Cluster::formed(&Policy { manual_failback: true, ..probed() });

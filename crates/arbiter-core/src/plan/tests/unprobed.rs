@@ -89,23 +89,6 @@ fn no_detour_begins_between_a_rollback_and_the_next_trial() {
 }
 
 #[test]
-fn with_rules_version_8_lost_pings_are_recorded_until_the_rules_are_raised() {
-    let mut policy = unprobed();
-    super::add_session(&mut policy, 2);
-    let mut cluster = Cluster::formed(&policy);
-    cluster.state.rules_version = 8;
-    cluster.does(&answered(&cluster).tunnel_down(1, 500));
-    assert!(cluster.state.hold_downs.is_empty());
-
-    assert_eq!(acts(cluster.after(1_000), |cluster| pinged(cluster, false)), [Cause::Rescue; 3]);
-    assert_eq!(cluster.state.not_forwarded, [tunnel(2)].into());
-
-    cluster.state.follow_rules(cluster.state.applied, 9);
-    assert!(cluster.state.not_forwarded.is_empty());
-    assert_eq!(cluster.state.hold_downs[&tunnel(1)].failures, 1);
-}
-
-#[test]
 fn one_rollback_counts_once_also_if_a_person_asks_again_before_its_last_route() {
     let mut cluster = Cluster::formed(&unprobed());
     cluster.told(drain());

@@ -37,7 +37,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     for (i, route) in policy.routes.iter().enumerate() {
         let place = format!("routes[{i}]");
         if let Some(address) = route.address() {
-            // Older nodes find only the addresses before the first route.
+            // `Policy::addresses` stops at the first route.
             if i >= count || policy.linux.is_some() {
                 findings.error(
                     &place,

@@ -47,8 +47,6 @@ pub(super) struct Findings {
     pub(super) problems: Vec<Problem>,
     /// How many wrong names have got a suggestion.
     pub(super) suggestions: usize,
-    /// Accept only what rules version 1 accepts.
-    pub(super) by_first_rules: bool,
     /// Refuse also what older versions have accepted.
     pub(super) is_new: bool,
 }

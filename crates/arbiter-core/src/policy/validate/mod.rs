@@ -3,8 +3,7 @@
 //! [`Policy::problems`] finds all problems at once, each with its place and a correction, if there is one. It has no side effects and
 //! never panics. Its time grows almost linearly with the size of the policy.
 //!
-//! In a cluster that follows rules version 1, `apply` validates each policy on every node. For such a cluster, a new *error* here is a
-//! change of the replicated rules. Since rules version 2, the node that proposes a policy validates it.
+//! The node that proposes a policy validates it, and `apply` does not. So a new error here changes no replicated rule.
 //!
 //! Messages use the keys of `cluster.toml`, and the place of a problem is a field of [`Policy`].
 
@@ -60,11 +59,6 @@ impl Policy {
     /// Elsewhere they are warnings, so that an upgraded node still starts, and the policy in force can be read and corrected.
     pub fn problems_if_new(&self) -> Vec<Problem> {
         self.check(Findings { is_new: true, ..Findings::default() })
-    }
-
-    /// The same as a node finds them that follows rules version 1. These checks can't change any more.
-    pub(crate) fn problems_by_first_rules(&self) -> Vec<Problem> {
-        self.check(Findings { by_first_rules: true, ..Findings::default() })
     }
 
     fn check(&self, mut findings: Findings) -> Vec<Problem> {

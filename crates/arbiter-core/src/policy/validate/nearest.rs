@@ -35,25 +35,11 @@ pub fn suggestion<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str, Into
 
 /// How many letters must be added, removed, replaced or swapped with their neighbour. Upper and lower case are equal.
 fn mistakes(from: &str, to: &str) -> usize {
-    let letters = |word: &str| -> Vec<char> {
-        word.chars().take(COMPARED_CHARS_MAX).flat_map(char::to_lowercase).collect()
-    };
-    let (from, to) = (letters(from), letters(to));
-    let mut before_last: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=to.len()).collect();
-    for (i, a) in from.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, b) in to.iter().enumerate() {
-            let replaced = last[j] + usize::from(a != b);
-            let mut least = replaced.min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && *a == to[j - 1] && from[i - 1] == *b {
-                least = least.min(before_last[j - 1] + 1);
-            }
-            row.push(least);
-        }
-        before_last = std::mem::replace(&mut last, row);
-    }
-    last[to.len()]
+    strsim::osa_distance(&comparable(from), &comparable(to))
+}
+
+fn comparable(word: &str) -> String {
+    word.chars().take(COMPARED_CHARS_MAX).flat_map(char::to_lowercase).collect()
 }
 
 #[cfg(test)]
@@ -74,14 +60,5 @@ mod tests {
             assert_eq!(nearest(wrong, known), meant, "{wrong}");
         }
         assert_eq!(nearest("a", ["b"]), None, "one letter replaced is another word, not a slip");
-    }
-
-    #[test]
-    fn slips_count_letters() {
-        for (from, to, count) in
-            [("", "", 0), ("", "abc", 3), ("abc", "", 3), ("abc", "acb", 1), ("kitten", "sitting", 3)]
-        {
-            assert_eq!(mistakes(from, to), count, "{from} {to}");
-        }
     }
 }

@@ -33,15 +33,12 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     let mut watchers = Watchers::new();
     for (i, probe) in policy.probes.iter().enumerate() {
         match &probe.subject {
-            Subject::Gateway(id)
-                if !gateways.contains_key(id) && !findings.by_first_rules && names_witness(policy, id) =>
-            {
-                findings.error(
+            Subject::Gateway(id) if !gateways.contains_key(id) && names_witness(policy, id) => findings
+                .error(
                     format!("probes[{i}].subject"),
                     format!("witness `{id}` is never restarted, so nothing uses this probe"),
                     "remove the probe, or write `remediate = true` in its `[[node]]`",
-                )
-            }
+                ),
             Subject::Gateway(id) if !gateways.contains_key(id) => {
                 unknown(
                     findings,

@@ -14,9 +14,6 @@ const PATHS_PER_ROUTE_MAX: usize = 16;
 /// How the ids of the targets begin that a path without a gateway can have.
 const TARGETS: [&str; 7] = ["eni-", "vgw-", "igw-", "tgw-", "nat-", "pcx-", "vpce-"];
 
-/// Rules version 1 accepts only the first four.
-const TARGETS_OF_FIRST_RULES: usize = 4;
-
 pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     gateways(policy, findings);
     let gateways: BTreeMap<&GatewayId, &Gateway> = policy.gateways.iter().map(|it| (&it.id, it)).collect();
@@ -45,10 +42,8 @@ fn gateways(policy: &Policy, findings: &mut Findings) {
     let (mut nodes, mut instances, mut interfaces) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for (i, gateway) in policy.gateways.iter().enumerate() {
         let place = |field: &str| format!("gateways[{i}].{field}");
-        // Nodes that only know the first rules can't find an instance by its interface.
-        let has_instance = gateway.has_instance() || findings.by_first_rules;
         if policy.linux.is_none() {
-            if has_instance {
+            if gateway.has_instance() {
                 provider_id(findings, &place("instance"), "an instance", gateway.instance.as_str(), &["i-"]);
             }
             provider_id(findings, &place("interface"), "a network interface", &gateway.interface, &["eni-"]);
@@ -60,7 +55,9 @@ fn gateways(policy: &Policy, findings: &mut Findings) {
             let message = format!("gateway `{first}` already has node `{}`", policy.node_name(gateway.node));
             findings.error(place("node"), message, "each gateway needs its own node");
         }
-        if has_instance && let Some(first) = instances.insert(&gateway.instance, &gateway.id) {
+        if gateway.has_instance()
+            && let Some(first) = instances.insert(&gateway.instance, &gateway.id)
+        {
             let message = format!("gateway `{first}` already has instance `{}`", gateway.instance);
             findings.error(place("instance"), message, "each gateway needs its own instance");
         }
@@ -104,9 +101,6 @@ fn target_of_ec2(place: &str, path: &Path, findings: &mut Findings) {
         Target::Interface(_) => ("a network interface", &["eni-"]),
         Target::Gateway(_) => ("a virtual private or internet gateway", &["vgw-", "igw-"]),
         Target::TransitGateway(_) => ("a transit gateway", &["tgw-"]),
-        Target::NextHop { .. } | Target::Other(_) if findings.by_first_rules => {
-            ("a route target", &TARGETS[..TARGETS_OF_FIRST_RULES])
-        }
         Target::NextHop { .. } | Target::Other(_) => ("a route target", &TARGETS),
     };
     if path.gateway.is_none() {
@@ -154,7 +148,7 @@ fn deciders(
         ),
         Some(_) if policy.linux.is_some() => {}
         // An instance can have a further interface, in another VPC.
-        Some(_) if !findings.by_first_rules && is_free_interface(policy, &path.target) => {
+        Some(_) if is_free_interface(policy, &path.target) => {
             provider_id(
                 findings,
                 &place("target"),

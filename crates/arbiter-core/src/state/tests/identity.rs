@@ -4,8 +4,8 @@ use super::failing_over;
 use crate::command::{Action, Applied, Cause, Operation, Outcome, Refusal, RestartEnding};
 use crate::evidence::{Evidence, InstanceState};
 use crate::fixture::{
-    Cluster, a_route, eni, failed, gateway, instance, key, policy, policy_with, policy_with_direct_connect,
-    route, set, start, stop, tunnel,
+    Cluster, a_route, eni, failed, gateway, instance, key, policy, policy_with, route, set, start, stop,
+    tunnel,
 };
 use crate::ids::{PolicyVersion, RouteId};
 use crate::policy::{Gateway, Path, Policy, Role, Target};
@@ -187,19 +187,6 @@ fn every_node_applies_a_committed_policy_even_if_its_version_finds_errors() {
     assert_eq!(cluster.objects_to(Operation::Resume), None);
     cluster.state.rules_version = 1;
     assert!(matches!(cluster.asked(broken()), Applied::Refused(Refusal::InvalidPolicy(_))));
-}
-
-#[test]
-fn under_the_first_rules_each_node_refuses_the_targets_that_an_older_one_refuses() {
-    proves("policy.judged-once");
-    let mut cluster = Cluster::formed(&policy_with_direct_connect());
-    let mut to_nat = policy_with_direct_connect();
-    to_nat.paths[2].target = Target::of_id("nat-1");
-    let apply = || Operation::ApplyPolicy { version: PolicyVersion(2), policy: Box::new(to_nat.clone()) };
-    assert_eq!(cluster.objects_to(apply()), None);
-    cluster.state.rules_version = 1;
-    let error = "paths[2].target: `nat-1` is not the id of a route target".to_owned();
-    assert_eq!(cluster.asked(apply()), Applied::Refused(Refusal::InvalidPolicy(vec![error])));
 }
 
 #[test]

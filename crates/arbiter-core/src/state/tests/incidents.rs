@@ -1,5 +1,5 @@
 use crate::availability::Period;
-use crate::command::{Applied, Command, Incident, IncidentRecord, Refusal};
+use crate::command::{Applied, Command, Incident, IncidentRecord};
 use crate::destination::Destination;
 use crate::fixture::{Cluster, receiver};
 use crate::health::Severity;
@@ -88,18 +88,10 @@ fn a_receiver_is_told_of_what_is_recorded_after_it_was_added() {
 }
 
 #[test]
-fn older_rules_record_no_problems() {
-    let mut cluster = Cluster::reference();
-    cluster.state.rules_version = 4;
-    let refused = records(&mut cluster, vec![incident("x", Severity::Warning)], &[]);
-    assert!(matches!(refused, Applied::Refused(Refusal::Other(_))), "{refused:?}");
-}
-
-#[test]
 fn the_time_of_a_silent_host_is_not_counted_as_available() {
     let policy = crate::fixture::policy_with(|policy| {
         policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![[10, 10, 3, 10].into()] });
-        policy.routes[0].subnets.extend(Destination::of_ipv4(([172, 16, 1, 0].into(), 24)));
+        policy.routes[0].subnets.extend(Destination::parse("172.16.1.0/24"));
     });
     let mut cluster = Cluster::formed(&policy);
     let began = cluster.state.history.back().unwrap().wall_ms;

@@ -129,8 +129,6 @@ fn an_event_counts_shortly_before_its_date_and_silence_ends_no_notice() {
     announces(&mut cluster, 2, Notice::Spot);
     assert_eq!(news(&cluster, &evidence.clone().silent(2, LONG_MS), 0), []);
     assert_eq!(news(&cluster, &evidence, 0), [Record::Notice { node: NodeId(2), notice: None }]);
-    cluster.state.rules_version = 6;
-    assert_eq!(news(&cluster, &evidence, 1), []);
 }
 
 #[test]

@@ -7,10 +7,11 @@ use arbiter_linux::{
     DETOURS_TABLE, DetourRoutes, LINK, Netlink, check_link, check_own_tunnels, masquerades, present_detours,
     routed_within, set_detours, withdraw,
 };
+use ipnet::Ipv4Net;
 use std::net::Ipv4Addr;
 use std::process::Command;
 
-const SITE: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 10, 0, 0), 16);
+const SITE: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 10, 0, 0), 16);
 
 /// The interface through which a packet from the VPC to the site leaves that came from this one. `None` if it is refused.
 fn leaves(from: &str) -> Option<String> {
@@ -76,7 +77,7 @@ fn a_detour_that_other_rules_defeat_is_not_claimed() {
             assert_eq!(leaves("vpc").as_deref(), Some(LINK));
 
             ip("route add 10.10.5.0/24 via 172.16.1.9 table 10");
-            let other_site = ([10, 10, 5, 0].into(), 24);
+            let other_site = Ipv4Net::new_assert([10, 10, 5, 0].into(), 24);
             assert_eq!(
                 routed_within(&[SITE]).await,
                 Ok([SITE, other_site].into()),
@@ -132,7 +133,7 @@ fn packets_take_at_most_one_detour() {
             ip("route add 10.10.3.0/24 dev vpc table 220");
             ip("rule add pref 220 lookup 220");
             let [partner, part, branch] =
-                [[10, 10, 3, 0], [10, 10, 4, 0], [10, 20, 0, 0]].map(|it| (it.into(), 24));
+                [[10, 10, 3, 0], [10, 10, 4, 0], [10, 20, 0, 0]].map(|it| Ipv4Net::new_assert(it.into(), 24));
             let ready = check_link(&[branch, partner, part, SITE], None).await;
             assert_eq!(ready, Ok(vec![part, SITE]), "other sites take no detour, and prevent none");
             let mut spared = routed_within(&[SITE]).await.unwrap();
@@ -178,7 +179,10 @@ fn a_connection_that_is_masqueraded_is_noticed() {
         let socket = std::net::UdpSocket::bind("172.16.1.157:0").unwrap();
         ["10.10.0.1:9", "10.20.0.1:9"].iter().for_each(|to| assert_eq!(socket.send_to(b"x", to).unwrap(), 1));
         run(async {
-            let (branch, wide) = (([10, 20, 0, 0].into(), 16), ([10, 0, 0, 0].into(), 8));
+            let (branch, wide) = (
+                Ipv4Net::new_assert([10, 20, 0, 0].into(), 16),
+                Ipv4Net::new_assert([10, 0, 0, 0].into(), 8),
+            );
             assert_eq!(masquerades(&[SITE], &[]).await, Ok(None));
             assert_eq!(masquerades(&[branch], &[wide]).await, Ok(Some([10, 20, 0, 1].into())));
             assert_eq!(masquerades(&[wide], &[branch]).await, Ok(None));

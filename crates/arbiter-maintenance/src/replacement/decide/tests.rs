@@ -79,14 +79,6 @@ fn neither_an_old_answer_nor_an_old_file_brings_a_terminated_instance_back() {
 }
 
 #[test]
-fn nothing_is_written_that_an_older_node_cannot_read() {
-    let mut state = recorded(1, &[]);
-    (state.rules_version, state.members) = (6, [(NODE, Member::with(DISK))].into());
-    assert_eq!(host(&state, NODE, &look(&[(1, Running)], ShownDisk::Member(DISK))), None);
-    assert!(successor(&state, NODE, &look(&[(5, Running)], ShownDisk::Empty)).is_err());
-}
-
-#[test]
 fn a_gateway_leaves_an_instance_that_ec2_has_forgotten_for_the_one_with_its_disk() {
     let next = look(&[(5, Running)], ShownDisk::Member(DISK));
     assert!(gateway(&recorded(5, &[9]), NODE, &next, false).is_some());

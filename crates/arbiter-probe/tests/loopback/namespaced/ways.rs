@@ -166,7 +166,7 @@ async fn the_own_detour_neither_hides_a_lost_route_nor_its_return() {
         gateway();
         neighbour("detour", "169.254.74.1", "169.254.74.2");
         ip("rule add pref 7 not iif lo lookup 7400\nrule add pref 10 iif vpc lookup 10");
-        let through = [((Ipv4Addr::new(10, 10, 0, 0), 16), Ipv4Addr::new(169, 254, 74, 2))].into();
+        let through = [("10.10.0.0/16".parse().unwrap(), Ipv4Addr::new(169, 254, 74, 2))].into();
         set_detours(&DetourRoutes::default(), &DetourRoutes { through, spared: [].into() }).await.unwrap();
 
         let node = Node::start(policy());

@@ -36,7 +36,7 @@ fn settings(node: u64) -> Settings {
     }
 }
 
-/// The answer of a new disk. `names`: the node that it lets found the cluster; 0 for an older version.
+/// The answer of a new disk. `names`: the node that it lets found the cluster.
 fn new_disk(names: u64) -> Result<FormationReply, String> {
     let header = Some(PeerHeader::default());
     Ok(FormationReply {
@@ -95,21 +95,6 @@ fn files_that_differ_let_no_node_found_a_second_cluster() {
     assert!(founder.is_none() && said.contains("Install the same `cluster.toml`"), "{founder:?} {said}");
     // One file that differs does not prevent it.
     assert_eq!(seen(&settings(3), &answers([(1, new_disk(1)), (2, new_disk(3))])).0, Some(3));
-}
-
-/// Nodes of older versions let the first node of the file found the cluster. All have the same file here.
-#[test]
-fn nodes_of_older_versions_and_this_one_never_name_two_founders() {
-    let same_file = |node| {
-        let mut settings = settings(node);
-        settings.members.sort_by_key(|member| member.id);
-        settings
-    };
-    // Two older nodes let node 1 found it, and so node 3 does not.
-    assert_eq!(seen(&same_file(3), &answers([(1, new_disk(0)), (2, new_disk(0))])).0, Some(1));
-    assert_eq!(seen(&same_file(1), &answers([(2, new_disk(0)), (3, new_disk(0))])).0, Some(1));
-    // One older node is in the minority.
-    assert_eq!(seen(&same_file(3), &answers([(1, new_disk(0)), (2, new_disk(3))])).0, Some(3));
 }
 
 fn founding(of: &Answers, progress: Progress) -> Standing {

@@ -4,8 +4,8 @@ use super::{PREFERENCE_OF_GIVING_WAY, PREFERENCE_OF_SHUTDOWN, ROUTES_MAX, Router
 use crate::tunnels::announcement::METRIC;
 use crate::tunnels::bfd;
 use crate::tunnels::tunnel::{Peering, Tunnel};
-use arbiter_config::Ipv4Net;
 use arbiter_core::policy::Bgp;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -49,7 +49,7 @@ fn last_resort(tunnel: &Tunnel) -> String {
     let target = if tunnel.policy_based {
         "blackhole".to_owned()
     } else {
-        format!("via {}", tunnel.gateway.inside.address)
+        format!("via {}", tunnel.gateway.inside.addr())
     };
     let mut text = format!(
         "# While no session of the site is up.\nprotocol static last_resort_{} {{\n    ipv4;\n",
@@ -70,7 +70,7 @@ fn by_bfd(tunnel: &Tunnel, peering: &Peering) -> String {
         return String::new();
     }
 
-    let gateway = tunnel.gateway.inside.address;
+    let gateway = tunnel.gateway.inside.addr();
     let mut text =
         format!("# While only BFD is up.\nprotocol static by_bfd_{} {{\n    ipv4;\n", tunnel.if_id);
     for (route, _) in last_resorts(tunnel) {
@@ -84,7 +84,7 @@ fn by_bfd(tunnel: &Tunnel, peering: &Peering) -> String {
 }
 
 fn session(tunnel: &Tunnel, peering: &Peering) -> String {
-    let (name, own, gateway) = (&tunnel.name, tunnel.peer.inside.address, tunnel.gateway.inside.address);
+    let (name, own, gateway) = (&tunnel.name, tunnel.peer.inside.addr(), tunnel.gateway.inside.addr());
     let (asn, peer_asn) = (peering.session.asn, peering.session.peer_asn);
     let (standby, gives_way) = (Bgp::MED_OF_STANDBY, Bgp::MED_OF_LAST_RESORT);
     let bfd = if peering.session.has_bfd { "    bfd;\n" } else { "" };

@@ -7,8 +7,8 @@ use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
 use crate::tunnels::cisco::tag;
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Tunnel;
-use arbiter_config::Ipv4Net;
 use arbiter_core::policy::Bgp;
+use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -29,7 +29,7 @@ pub(in crate::tunnels) fn frr(router: &Router<'_>) -> RenderedFile {
     let with_bfd = router.sessions.iter().filter(|(_, peering)| peering.session.has_bfd);
     let peers: String = with_bfd
         .map(|(tunnel, _)| {
-            format!(" peer {}\n  profile route-arbiter\n exit\n", tunnel.gateway.inside.address)
+            format!(" peer {}\n  profile route-arbiter\n exit\n", tunnel.gateway.inside.addr())
         })
         .collect();
 
@@ -135,7 +135,7 @@ impl Dialect {
             lines.extend(
                 settings
                     .iter()
-                    .map(|setting| format!(" neighbor {} {setting}", tunnel.gateway.inside.address)),
+                    .map(|setting| format!(" neighbor {} {setting}", tunnel.gateway.inside.addr())),
             );
         }
         for address in router.neighbors() {
@@ -163,7 +163,7 @@ impl Dialect {
                 lines.push(format!("  redistribute static route-map {INTO_BGP}"));
                 lines.push(NEEDS_ROUTE.to_owned());
                 for network in router.site() {
-                    lines.push(format!("  network {} mask {}", network.address, network.mask()));
+                    lines.push(format!("  network {} mask {}", network.addr(), network.netmask()));
                 }
             }
         }
@@ -190,10 +190,8 @@ impl Dialect {
             }
         }
 
-        let gateways = router
-            .sessions
-            .iter()
-            .map(|(tunnel, _)| (IpAddr::V4(tunnel.gateway.inside.address), &of_gateway));
+        let gateways =
+            router.sessions.iter().map(|(tunnel, _)| (IpAddr::V4(tunnel.gateway.inside.addr()), &of_gateway));
         let all = gateways.chain(router.neighbors().into_iter().map(|address| (address, &within_site)));
         all.flat_map(|(address, settings)| {
             settings.iter().map(move |setting| format!("  neighbor {address} {setting}"))
@@ -207,11 +205,11 @@ fn distance(route: Announcement) -> usize {
 }
 
 fn static_route_of_frr(tunnel: &Tunnel, route: Announcement) -> String {
-    format!("ip route {} {} {}", route.network, tunnel.gateway.inside.address, distance(route))
+    format!("ip route {} {} {}", route.network, tunnel.gateway.inside.addr(), distance(route))
 }
 
 fn static_route_of_ios(tunnel: &Tunnel, route: Announcement) -> String {
-    let network = format!("{} {}", route.network.address, route.network.mask());
+    let network = format!("{} {}", route.network.addr(), route.network.netmask());
     format!("ip route {network} Tunnel{} {} tag {}", tunnel.if_id, distance(route), tag(route))
 }
 

@@ -21,7 +21,7 @@ pub(super) fn of(tunnel: &Tunnel) -> impl Iterator<Item = (Announcement, usize)>
 
 fn has_wider_one(tunnel: &Tunnel, route: Announcement) -> bool {
     let mut rests = tunnel.returns.iter().filter(|other| other.kind == Returned::Rest);
-    route.kind == Returned::Subnet && rests.any(|rest| rest.network.covers(route.network))
+    route.kind == Returned::Subnet && rests.any(|rest| rest.network.contains(&route.network))
 }
 
 pub(super) fn route_maps(router: &Router<'_>) -> Vec<String> {

@@ -14,7 +14,7 @@ pub(super) use commands::{cisco, frr};
 use crate::tunnels::announcement::{self, Announcement, When};
 use crate::tunnels::file::RenderedFile;
 use crate::tunnels::tunnel::{Peering, Tunnel};
-use arbiter_config::Ipv4Net;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -220,10 +220,6 @@ impl Cluster {
         .await
     }
 
-    pub async fn until_newest_rules(&mut self) {
-        self.until_status(WITNESS, "the newest rules", |status| status.rules_version >= 8).await;
-    }
-
     /// Admits the new disk of a node, and waits until it has the log.
     pub async fn replace_disk(&mut self, admin: &Person, member: Node) {
         let line = format!("member replace {member} --yes");

@@ -79,7 +79,7 @@ impl Network {
             policy.routes.push(a_route(3, &[1, 2]));
             policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![HOST] });
             for (route, third) in policy.routes.iter_mut().zip(1..) {
-                route.subnets.extend(Destination::of_ipv4(([172, 16, third, 0].into(), 24)));
+                route.subnets.extend(Destination::parse(&format!("172.16.{third}.0/24")));
             }
         });
         let mut network = Self {
@@ -382,8 +382,14 @@ fn the_preview_of_a_drain_that_was_rolled_back_names_the_path_that_is_tried_agai
     assert_eq!(tried_again(&network), [].into());
 
     network.cluster.told(drain());
-    network.run(STEADY_MS, |_| false);
-    assert_eq!(tried_again(&network), [tunnel(2)].into());
+    let is_rolled_back =
+        (0..STEADY_MS / TICK_MS).any(|_| network.run(TICK_MS, |_| false).contains(&Cause::TakenBack));
+    assert!(is_rolled_back);
+
+    for _ in 0..10 {
+        assert_eq!(tried_again(&network), [tunnel(2)].into());
+        network.run(1_000, |_| false);
+    }
 }
 
 #[test]

@@ -1,0 +1,1 @@
+"""Records what a released program stores. `scripts/internal/record-release` starts this."""
