@@ -20,6 +20,7 @@ mod digest;
 mod dispatch;
 mod lead;
 mod log_clock;
+pub mod next_failure;
 mod observe;
 mod permissions;
 pub mod planted;

@@ -12,7 +12,6 @@ mod long_work;
 pub(crate) mod member_change;
 mod members;
 mod missing;
-mod next_failure;
 mod notify;
 pub(crate) mod operation;
 mod pauses;

@@ -1,9 +1,9 @@
 //! Converts a snapshot of the control loop to the gRPC status.
 
 use super::events::action_text;
-use super::next_failure::NextFailure;
 use super::{drill, following, pauses};
 use arbiter_control::consensus::Role;
+use arbiter_control::next_failure::NextFailure;
 use arbiter_control::{PreflightResult, Snapshot, Stages};
 use arbiter_core::command::Action;
 use arbiter_core::command::TrialResult;
@@ -34,7 +34,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
     routes.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
     let paths = policy.paths.iter().map(|path| (&path.id, path_status(snapshot, days, path))).collect();
     let blocker = snapshot.situation().blocker(Act::Move);
-    let next_failure = NextFailure::of(snapshot, voters, heard);
+    let next_failure = NextFailure::among(snapshot, voters, heard);
     v1::StatusReply {
         answered: Some(answered),
         cluster: policy.cluster.clone(),

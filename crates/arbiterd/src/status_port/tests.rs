@@ -375,3 +375,21 @@ fn a_line_that_nothing_measures_has_no_figures() {
     assert_eq!((path.grade(), path.line, path.day), (v1::LineGrade::Unknown, None, None));
     assert!(!metrics_of(&snapshot).contains("{path=\"tunnel-1\"}"));
 }
+
+#[test]
+fn no_failover_is_promised_while_the_probes_of_the_standby_have_no_result() {
+    use arbiter_control::next_failure::NextFailure;
+    use arbiter_core::assessment::{Assessment, Gap};
+
+    let mut snapshot = canned::well();
+    assert_eq!(NextFailure::among(&snapshot, 3, 3).is_survived, Some(true));
+
+    let route = &snapshot.state.policy.routes[0];
+    let standby = snapshot.plan.paths.get_mut(&route.paths[1]).unwrap();
+    standby.assessed.routes.insert(route.id.clone(), Assessment::Unmeasured(Gap::Pending));
+
+    let next = NextFailure::among(&snapshot, 3, 3);
+    assert_eq!(next.is_survived, None);
+    assert!(next.description.contains("the probes of tunnel-2 have no result yet"), "{}", next.description);
+    assert_eq!(NextFailure::among(&snapshot, 3, 2).is_survived, Some(false), "a known risk is still told");
+}

@@ -1,6 +1,6 @@
 //! What the next failure would do: first to the traffic, then to the ability to fail over.
 
-use arbiter_control::Snapshot;
+use crate::snapshot::Snapshot;
 use arbiter_core::assessment::Assessment;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, RouteId};
@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 /// So many names are listed; the rest is counted.
 const NAMED: usize = 3;
 
-pub(super) struct NextFailure {
+#[derive(Debug)]
+pub struct NextFailure {
     /// Whether a failover would follow the loss of any one node or path. `None` while a measurement that decides it is due.
     pub is_survived: Option<bool>,
     /// The text for operators.
@@ -21,7 +22,12 @@ pub(super) struct NextFailure {
 }
 
 impl NextFailure {
-    pub fn of(snapshot: &Snapshot, voters: usize, heard: usize) -> Self {
+    pub fn of(snapshot: &Snapshot) -> Self {
+        Self::among(snapshot, snapshot.view.voters.len(), snapshot.working_voters().len())
+    }
+
+    /// The same if so many voters are heard.
+    pub fn among(snapshot: &Snapshot, voters: usize, heard: usize) -> Self {
         let situation = snapshot.situation();
         if let Some(blocker) = situation.blocker(Act::Move) {
             let description = format!("there is no failover now: {}", blocker.why);
@@ -108,27 +114,6 @@ fn voters_left(voters: usize, heard: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status_port::canned;
-    use arbiter_core::assessment::Gap;
-
-    #[test]
-    fn no_failover_is_promised_while_the_probes_of_the_standby_have_no_result() {
-        let mut snapshot = canned::well();
-        assert_eq!(NextFailure::of(&snapshot, 3, 3).is_survived, Some(true));
-
-        let route = &snapshot.state.policy.routes[0];
-        let standby = snapshot.plan.paths.get_mut(&route.paths[1]).unwrap();
-        standby.assessed.routes.insert(route.id.clone(), Assessment::Unmeasured(Gap::Pending));
-
-        let next = NextFailure::of(&snapshot, 3, 3);
-        assert_eq!(next.is_survived, None);
-        assert!(
-            next.description.contains("the probes of tunnel-2 have no result yet"),
-            "{}",
-            next.description
-        );
-        assert_eq!(NextFailure::of(&snapshot, 3, 2).is_survived, Some(false), "a known risk is still told");
-    }
 
     #[test]
     fn status_says_what_the_next_failure_would_cost() {
