@@ -5,7 +5,7 @@ use encoding_rs::UTF_8;
 /// Where a file ceases to be text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "line {line} is not {encoding} text: check that it is the right file and is complete, and save it as UTF-8"
+    "line {line} is not {encoding} text, or has a zero byte: check that it is the right file and is complete, and save it as UTF-8"
 )]
 pub struct NotText {
     pub line: usize,

@@ -107,7 +107,7 @@ fn read_document(path: &Path, text: &str, purpose: Use, context: &mut Context) -
         } else {
             (
                 "the file has only comments",
-                "if it should have more, check that its line ends were copied, too",
+                "if it should have more, check that its lines end with LF or CRLF, and not with CR alone",
             )
         };
         context.error(None, "", what, help);

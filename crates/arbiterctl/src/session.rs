@@ -385,6 +385,13 @@ impl<'a, 't> Session<'a, 't> {
         }
     }
 
+    /// A node that stays out of the cluster may be the only one that knows why.
+    pub(crate) fn tell_of_passed_over_nodes(&mut self) {
+        for node in self.client.passed_over().to_vec() {
+            self.progress(&format!("note: {} says: {}", node.by, node.stale_because));
+        }
+    }
+
     pub(crate) const fn output(&self) -> Output {
         self.output
     }

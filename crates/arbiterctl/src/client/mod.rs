@@ -12,7 +12,7 @@ pub use kind::Kind;
 pub use read::{Confirmation, Reply, STATUS_WITHIN, View};
 
 use arbiter_proto::v1::admin_client::AdminClient;
-use arbiter_proto::v1::{AccessReply, AskedNode, GetAccessRequest};
+use arbiter_proto::v1::{AccessReply, Answered, AskedNode, GetAccessRequest};
 use arbiter_tls::{Credentials, Dialer, Meant, Role, Who};
 use error::{AttemptError, NO_ANSWER, not_connected};
 use read::Fallback;
@@ -57,6 +57,8 @@ pub struct Client {
     connected: Option<(usize, Admin)>,
     /// The endpoints whose certificates were unknown in the last round.
     unknown: Vec<String>,
+    /// The nodes whose stale views the last read has passed over.
+    passed_over: Vec<Answered>,
 }
 
 impl Client {
@@ -71,7 +73,14 @@ impl Client {
     /// Tries these addresses (`host:port`) in this order, and does not connect yet. With credentials, it accepts only
     /// nodes of the cluster in the certificate.
     pub fn new(addresses: Vec<String>, credentials: Option<Credentials>) -> Self {
-        Self { addresses, credentials, first: 0, connected: None, unknown: Vec::new() }
+        Self {
+            addresses,
+            credentials,
+            first: 0,
+            connected: None,
+            unknown: Vec::new(),
+            passed_over: Vec::new(),
+        }
     }
 
     /// How many endpoints there are.
@@ -157,6 +166,10 @@ impl Client {
         }
     }
 
+    pub fn passed_over(&self) -> &[Answered] {
+        &self.passed_over
+    }
+
     /// A node that stalls must not get its share of a long wait while others can answer.
     fn first_round_deadline(&self, for_each: Option<Duration>, deadline: Instant) -> Instant {
         let count = u32::try_from(self.count()).unwrap_or(1);
@@ -178,18 +191,21 @@ impl Client {
         A: Reply,
         F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
     {
-        let mut fallback = Fallback(None);
+        let mut fallback = Fallback { newest: None, with_reasons: Vec::new() };
         let asked =
             self.ask_in_turn(Kind::Read, deadline, request, send, |endpoint, reply| match confirmation {
                 Confirmation::Waived => Ok(reply),
                 Confirmation::Preferred | Confirmation::Required => fallback.sift(endpoint, reply),
             });
 
-        match (asked.await, fallback.0) {
+        let answer = asked.await;
+        self.passed_over = fallback.with_reasons;
+        match (answer, fallback.newest) {
             (Ok(reply), _) => Ok(View::Accepted(reply)),
             (Err(error @ CallError::Refused(..)), _) | (Err(error), None) => Err(error),
             (Err(error), Some((endpoint, reply))) => {
                 self.first = endpoint;
+                self.passed_over.retain(|other| reply.answered() != Some(other));
                 Ok(View::Stale(reply, error))
             }
         }

@@ -59,8 +59,12 @@ macro_rules! replies {
 
 replies!(AvailabilityReply, DoctorReply, ExplainReply, GetPolicyReply, HistoryReply, PreviewReply);
 
-/// The newest stale reply so far, with the index of its endpoint.
-pub(super) struct Fallback<A>(pub Option<(usize, A)>);
+/// The stale replies so far.
+pub(super) struct Fallback<A> {
+    /// With the index of its endpoint.
+    pub newest: Option<(usize, A)>,
+    pub with_reasons: Vec<Answered>,
+}
 
 impl<A: Reply> Fallback<A> {
     /// Returns a confirmed reply. The error says why this one is stale.
@@ -70,9 +74,12 @@ impl<A: Reply> Fallback<A> {
             return Ok(reply);
         }
 
-        let kept = self.0.as_ref().and_then(|(_, kept)| kept.answered());
+        let kept = self.newest.as_ref().and_then(|(_, kept)| kept.answered());
         if kept.is_none_or(|kept| kept.applied < answered.applied) {
-            self.0 = Some((endpoint, reply));
+            self.newest = Some((endpoint, reply));
+        }
+        if !answered.stale_because.is_empty() {
+            self.with_reasons.push(answered.clone());
         }
         Err(answered.stale_because)
     }

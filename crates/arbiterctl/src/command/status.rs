@@ -9,7 +9,9 @@ use arbiter_core::health::Severity;
 use arbiter_proto::v1::{Quorum, StatusReply, Traffic, TrafficState};
 
 pub(crate) async fn run(args: WatchArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
-    watch::show("status", args, session, |status| status, exit_of).await
+    let exit = watch::show("status", args, session, |status| status, exit_of).await?;
+    session.tell_of_passed_over_nodes();
+    Ok(exit)
 }
 
 /// No quorum, degraded or ok.

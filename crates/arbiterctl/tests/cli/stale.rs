@@ -38,9 +38,17 @@ fn words(line: &str) -> Vec<&str> {
 }
 
 #[test]
+fn status_shows_the_view_of_the_majority_and_says_why_the_first_node_has_none() {
+    let ran = against(&[&Fake::start(cut_off()), &Fake::start(of_majority())], &["status"]);
+    let expected = against(&[&Fake::start(of_majority())], &["status"]);
+
+    assert_eq!((ran.code, ran.out), (0, expected.out));
+    assert_eq!(ran.err, "note: strongswan-1 says: no leader was heard for 12.4s\n");
+}
+
+#[test]
 fn each_command_ends_as_if_only_the_majority_was_asked() {
     for (line, code) in [
-        ("status", 0),
         ("history", 0),
         ("doctor", 0),
         ("backup -", 0),

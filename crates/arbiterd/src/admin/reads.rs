@@ -11,6 +11,7 @@ use arbiter_core::time::UnixMs;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::status_port_server::StatusPort;
 use arbiter_proto::{availability, v1};
+use arbiter_raft::Standing;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
@@ -75,6 +76,13 @@ impl AdminService {
     pub(super) async fn read_status(&self, request: v1::StatusRequest) -> Result<v1::StatusReply, Status> {
         let message = with_read_timeout(v1::StatusRequest { asking: forwarded(request.asking) });
         let own = |snapshot: &Snapshot, answered| Ok(status::reply(snapshot, &self.diary.lines(), answered));
+
+        // The leader may not know why this node stays out of the cluster.
+        if matches!(self.raft.view().borrow().standing, Standing::Refused { .. }) {
+            let (snapshot, answered) =
+                self.snapshot(&request.asking.unwrap_or_default(), self.not_joined()).await?;
+            return own(&snapshot, answered);
+        }
         self.read(request.asking, |mut leader| async move { leader.status(message).await }, own).await
     }
 

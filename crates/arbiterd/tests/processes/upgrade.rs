@@ -168,7 +168,10 @@ async fn no_route_moves_when_all_nodes_are_upgraded_at_once() {
     mixed.upgraded.extend(ALL);
     mixed.start_node(ONE);
     if before.rules_version < LAST_RELEASED_RULES {
-        mixed.cluster.until_logged(ONE, "stop `arbiterd` on all nodes").await;
+        let advice = "stop `arbiterd` on all nodes";
+        mixed.cluster.until_logged(ONE, advice).await;
+        let (_, status) = crate::backup::arbiterctl(&mixed.cluster, &["status"]).await;
+        assert!(status.contains(advice), "{status}");
     } else {
         mixed.cluster.until_all_heard(ONE).await;
     }
