@@ -178,6 +178,7 @@ const TABLE: &[Allowed] = &[
         "arbiter-sim",
         &[
             "arbiter-core",
+            "arbiter-config",
             "arbiter-raft",
             "arbiter-control",
             "arbiter-bfd",

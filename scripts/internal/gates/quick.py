@@ -74,7 +74,7 @@ def repository() -> Lane:
         Step("site", "nice scripts/site", group="verify"),
         Step("tidy", tidy, group="verify"),
         Step("gates", "python3 -m unittest gates.tests", group="verify"),
-        Step("templates", f"{TEMPLATES} test_template test_check", group="verify"),
+        Step("templates", f"{TEMPLATES} test_template test_installations test_check", group="verify"),
         Step("aws-script", f"{AWS_CLI}; {TEMPLATES} test_aws_script.Quick", needs=Needs.NAMESPACES),
     ]
 

@@ -8,6 +8,7 @@ from .step import Lane, Needs, Stage, Step
 UPGRADES_FROM = ["7d354ba", "fc8a32b"]
 SCENARIOS = "goals all following detours bfd bad-lines direct-connect one-tunnel nat-instances accounts branches".split()
 PROCEDURES = ["daily", "incidents", "hosts", "disasters"]
+HARMFUL_EVENTS = ["link-loses", "blip", "node-cut-off", "node-stopped", "drain-after-port-closes"]
 # `bench-production` takes all steps of the form `empty-vpc`.
 PRODUCTION_FORMS = ["quick-start", "live-route", "china", "bgp", "one-tunnel"]
 KERNEL_FORMS = ["stack", "policy-based", "vti"]
@@ -71,6 +72,7 @@ def manual() -> Lane:
     steps = [
         *(Step(f"manual-{group}", f"{quick.MANUAL} {group}", 40, group="procedures") for group in PROCEDURES),
         Step("manual-no-site-host", f"{quick.MANUAL} quick --no-site-host", group="procedures"),
+        *(Step(f"harm-{event}", f"scripts/lab --built harm {event}", 30, group="harm") for event in HARMFUL_EVENTS),
     ]
     return needing(Needs.ROOT, steps)
 
@@ -132,8 +134,7 @@ def virtual_time() -> Lane:
         Step("seeds-lives", f"scripts/sim --seeds 200 {lives}"),
         # In parts, so that an interruption loses little.
         *(Step(f"seeds-fresh-{part}", "scripts/sim --seeds 100", group="seeds-fresh") for part in (1, 2, 3, 4, 5)),
-        Step("seeds-one-fault", "scripts/sim --one-fault --seeds 165 --from 200000000 --nodes 3 --routes 4"),
-        Step("seeds-recommended", "scripts/sim --one-fault --recommended --seeds 165 --from 200000000 --nodes 3 --routes 4"),
+        Step("scoreboard", "scripts/sim --built --scoreboard"),
         Step("seeds-calm", "scripts/sim --seeds 2 --trouble 0 --calm 10"),
         Step("model-full", f"{quick.SIM} --model --size full", judge=judges.model),
         Step("bench-loss", "scripts/bench loss", group="benchmarks"),

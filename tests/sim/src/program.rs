@@ -1,13 +1,15 @@
 //! The program `arbiter-sim`. It is part of the library, so that its code is compiled only once.
 
+use crate::cluster::scoreboard::{self, Cell, Record, score_all};
 use crate::cluster::{
-    Campaign, ExcusedOutage, Found, Hunt, NOTICEABLE_S, Nodes, PLANTED, Plan, Planted, Run, Shape, Stored,
-    Summary, hunt, minimised, processors, replay_all,
+    Campaign, ExcusedOutage, Found, Hunt, NEMESES, NOTICEABLE_S, Nodes, PLANTED, Plan, Planted, Run, Shape,
+    Stored, Summary, hunt, minimised, processors, replay_all,
 };
 use anyhow::Context;
 use clap::Parser;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -41,6 +43,12 @@ struct Cli {
     /// Run these stored failures. Default: all
     #[arg(long, value_name = "FILE", num_args = 0.., conflicts_with_all = ["seeds", "planted", "from"])]
     replay: Option<Vec<PathBuf>>,
+    /// Play these cells of the scoreboard, or those whose names contain these words. Default: all
+    #[arg(long, value_name = "CELL", num_args = 0.., conflicts_with_all = ["seeds", "planted", "from", "replay", "json"])]
+    scoreboard: Option<Vec<String>>,
+    /// Record new cells of the scoreboard, and remove the findings that are gone
+    #[arg(long, requires = "scoreboard")]
+    write: bool,
     /// The number of nodes: 3, 5 or 7. Default: every fourth seed has five, every sixteenth seven, others three
     #[arg(long, value_name = "N")]
     nodes: Option<u64>,
@@ -62,9 +70,6 @@ struct Cli {
     /// An everyday network as the manual recommends it: each site has its own tunnels, BFD, and a host for forwarded probes
     #[arg(long, conflicts_with = "address")]
     recommended: bool,
-    /// An everyday network with the default waits, and one fault every five minutes, which is repaired before the next
-    #[arg(long)]
-    one_fault: bool,
     /// Draw an installation with this many routes
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=2_000))]
     routes: Option<u64>,
@@ -103,8 +108,7 @@ impl Cli {
             calm_h: self.calm,
             address: self.address,
             drawn: self.drawn,
-            everyday: self.everyday || self.bgp || self.forwarded || self.recommended || self.one_fault,
-            one_fault: self.one_fault,
+            everyday: self.everyday || self.bgp || self.forwarded || self.recommended,
             bgp: self.bgp,
             forwarded: self.forwarded || self.recommended,
             recommended: self.recommended,
@@ -122,7 +126,7 @@ pub fn run() -> anyhow::Result<ExitCode> {
         is_repeatable,
         "RUSTFLAGS has replaced the flags of .cargo/config.toml: add `--cfg tokio_unstable`"
     );
-    let kinds = args.plain_shape().kinds();
+    let kinds = NEMESES;
     if args.nemesis.iter().any(|name| name == "list") {
         print(&kinds.iter().map(|nemesis| nemesis.name).collect::<Vec<_>>().join("\n"))?;
         return Ok(ExitCode::SUCCESS);
@@ -135,6 +139,9 @@ pub fn run() -> anyhow::Result<ExitCode> {
         })?);
     }
     let jobs = args.jobs.unwrap_or_else(processors);
+    if let Some(words) = &args.scoreboard {
+        return play_scoreboard(args, words, jobs);
+    }
     if let Some(files) = &args.replay {
         return replay(args, files, jobs);
     }
@@ -226,6 +233,31 @@ fn replay(args: &Cli, files: &[PathBuf], jobs: usize) -> anyhow::Result<ExitCode
     Ok(ExitCode::from(u8::from(!ok)))
 }
 
+/// No cell may be worse than its record.
+fn play_scoreboard(args: &Cli, words: &[String], jobs: usize) -> anyhow::Result<ExitCode> {
+    let (cells, folder) = (Cell::selected(words)?, Record::folder());
+    let mut record = Record::read(&folder)?;
+    let mut numbers = 1..;
+    let scores = score_all(&cells, jobs, |score| {
+        if args.timeline {
+            print_timeline(&score.timeline);
+        }
+        eprintln!("{} of {}: {score}", numbers.next().unwrap_or_default(), cells.len());
+    })?;
+
+    let all: BTreeSet<String> = Cell::all()?.iter().map(Cell::to_string).collect();
+    let of_board: Vec<_> = scores.iter().filter(|score| all.contains(&score.cell.to_string())).collect();
+    if args.write {
+        of_board.iter().for_each(|score| record.update(score));
+        record.write(&folder)?;
+    }
+
+    print(&scoreboard::summary(&scores))?;
+    let objections: Vec<String> = of_board.iter().flat_map(|score| record.objections(score)).collect();
+    objections.iter().try_for_each(|objection| print(objection))?;
+    Ok(ExitCode::from(u8::from(!objections.is_empty())))
+}
+
 /// Plants bugs, and looks for seeds that find them.
 fn look_for(args: &Cli, shape: &Shape, jobs: usize) -> anyhow::Result<ExitCode> {
     if args.planted.iter().any(|name| name == "list") {
@@ -244,7 +276,7 @@ fn look_for(args: &Cli, shape: &Shape, jobs: usize) -> anyhow::Result<ExitCode> 
     let mut failures = Vec::new();
     let say = |found: &Found, last: &Run| {
         if args.timeline {
-            print_timeline(last);
+            print_timeline(&last.timeline);
         }
         eprintln!("{}", bug_text(found));
         let bug = bugs.iter().copied().find(|bug| bug.name == found.name);
@@ -287,7 +319,7 @@ fn bugs_text(result: &Hunt) -> String {
 /// Prints the result of a run, and the whole timeline if a guarantee was violated.
 fn print_run(run: &Run, timeline: bool) {
     if timeline || !run.violations.is_empty() {
-        print_timeline(run);
+        print_timeline(&run.timeline);
     }
     eprintln!(
         "seed {}: {} nodes, {} virtual s, {} epochs, {} intents, {} calls, {} ms without traffic, {} violations, trace \
@@ -305,8 +337,8 @@ fn print_run(run: &Run, timeline: bool) {
     );
 }
 
-fn print_timeline(run: &Run) {
-    for (ms, line) in &run.timeline {
+fn print_timeline(timeline: &[(u64, String)]) {
+    for (ms, line) in timeline {
         eprintln!("{:>4}.{:03} {line}", ms / 1_000, ms % 1_000);
     }
 }
@@ -348,7 +380,6 @@ fn lost_traffic_text(summary: &Summary) -> Vec<String> {
             summary.everyday_seeds, summary.everyday_lost
         ),
     ];
-    lines.extend(summary.lost_by_fault.iter().map(|(kind, lost)| format!("  {kind:24} {lost}")));
     if let Some(percent) = summary.lost.avoided_percent() {
         lines.push(format!("The cluster avoids {percent:.1} % of the loss that the best choice avoids"));
     }

@@ -613,3 +613,70 @@ fn the_tag_of_a_cluster_on_a_table_with_these_routes_is_noticed() {
     seen.tables[0].cluster = Some("vpn".to_owned());
     assert!(other_clusters(&seen.found(&only(&[])).unwrap()).contains("route-arbiter=vpn. A second cluster"));
 }
+
+/// What `init` writes for the reference case, if `change` stands for its options.
+fn written_by_init(mut seen: Seen, change: impl FnOnce(&mut Found, &Seen)) -> String {
+    seen.tables[0].routes.push(TableRoute { source: Source::Local, ..route("172.16.0.0/16", "local") });
+    seen.tables.iter_mut().zip(3..).for_each(|(table, n)| table.subnets.push(format!("subnet-{n}")));
+    let subnets = [3, 4].map(|n| VpcSubnet {
+        id: format!("subnet-{n}"),
+        zone: String::new(),
+        network: format!("172.16.{n}.0/24").parse().unwrap(),
+    });
+
+    let mut found = seen.found(&Wanted { witness: WantedWitness::Called, ..Wanted::default() }).unwrap();
+    for (gateway, third) in found.gateways.iter_mut().zip([100, 200]) {
+        gateway.far_end = Some([169, 254, third, 1].into());
+    }
+    change(&mut found, &seen);
+    if found.site_hosts.is_some() {
+        super::subnets::add(&mut found, &seen.tables, &subnets);
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let init = crate::init::Init {
+        out: folder.path().into(),
+        admin: String::new(),
+        contexts: "".into(),
+        tokens_valid_ms: 0,
+    };
+    std::fs::read_to_string(init.write_configuration(&cluster_toml(&found), "vpn", true).unwrap()).unwrap()
+}
+
+fn assert_on_scoreboard(name: &str, text: &str) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/sim/installations");
+    expectorate::assert_contents(folder.join(format!("{name}.toml")), text);
+}
+
+#[test]
+fn the_scoreboard_has_the_files_of_init() {
+    for (name, hosts) in [("init", vec![]), ("init-host", vec![[10, 10, 3, 10].into()])] {
+        let plain = written_by_init(Seen::reference(), |found, _| found.site_hosts = Some(hosts.clone()));
+        assert_on_scoreboard(name, &plain);
+
+        let with_bgp = written_by_init(Seen::reference(), |found, seen| {
+            bgp::add(found, AsNumbers { gateways: 64_512, routers: 65_000 }, &seen.tables).unwrap();
+            found.site_hosts = Some(hosts);
+        });
+        assert_on_scoreboard(&format!("{name}-bgp"), &with_bgp);
+    }
+}
+
+#[test]
+fn the_scoreboard_has_the_file_of_init_for_a_shared_address() {
+    let mut seen = Seen::reference();
+    seen.tables[1].routes = vec![route(DATA_CENTRE, "eni-a1")];
+    let [private, free] = ["172.16.1.50", "172.16.2.50"].map(|it| it.parse().unwrap());
+    (seen.interfaces[0].secondary, seen.interfaces[1].secondary) = (vec![private], vec![free]);
+    let shared = VpcElasticIp { id: "eipalloc-f".into(), public: "203.0.113.7".into(), private };
+    seen.interfaces[0].elastic_ips.push(shared);
+
+    let text = written_by_init(seen, |found, seen| {
+        super::address::add(found, &seen.interfaces, Some("eipalloc-f")).unwrap();
+        let far_ends = vec!["169.254.100.1".parse().unwrap()];
+        let supplied =
+            super::Supplied { far_ends, internet_hosts: vec![], connection: Some("site".to_owned()) };
+        supplied.add_to(found).unwrap();
+    });
+    assert_on_scoreboard("init-address", &text);
+}

@@ -3,7 +3,7 @@
 use super::cluster::{self, Pace, Pings};
 use super::control::{self, Answer, Request};
 use super::day::{Column, Day, Row};
-use super::day_cli::{DayArgs, OfficeArgs};
+use super::day_cli::{DayArgs, HarmArgs, OfficeArgs};
 use super::faults::{FaultName, FaultOrder, Zone};
 use super::installation::{self, Installation};
 use super::lab::{ExtraFaults, Settings};
@@ -128,6 +128,9 @@ enum NetCommand {
     /// Measure one case of an office's traffic, in a lab of its own. Prints a line of JSON. `scripts/bench office` runs all of them and
     /// evaluates them
     Office(OfficeArgs),
+    /// Play a cell of the scoreboard with static routes, and on the installation of the quick start. Prints a line of JSON. The exit code
+    /// is 0 only if the lab agrees with the simulation's record. Needs root
+    Harm(HarmArgs),
     /// Measure what a cluster at rest costs, beside keepalived, in a lab of its own. Prints a line of JSON, which `scripts/bench core`
     /// evaluates
     Rest(RestArgs),
@@ -378,6 +381,7 @@ impl NetArgs {
             NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
             NetCommand::Day(args) => args.run().await,
             NetCommand::Office(args) => args.run().await,
+            NetCommand::Harm(args) => args.run().await,
             NetCommand::Rest(args) => rest::run(&args).await,
             NetCommand::PartitionTest(test) => partition_test::run(&test).await,
             NetCommand::Partition(partition) => partition_cli::start(&partition),

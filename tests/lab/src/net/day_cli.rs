@@ -1,6 +1,7 @@
-//! `arbiter-lab net day` and `net office`: each makes one measurement in a lab of its own.
+//! `arbiter-lab net day`, `net office` and `net harm`: each makes one measurement in a lab of its own.
 
 use super::day::{self, Column, Day, Row};
+use super::installation::harm::{self, Event};
 use super::lab::{Lab, Settings};
 use super::office::{self, Case};
 use super::sandbox::{self, Rights};
@@ -55,6 +56,23 @@ impl OfficeArgs {
     pub async fn run(&self) -> anyhow::Result<ExitCode> {
         let settings = self.case.settings(self.lab.folder(), &self.lab.programs()?)?;
         self.lab.measure(settings, async |lab: &Lab| office::measure(lab, self.case, &say).await).await
+    }
+}
+
+/// The options of one cell of the scoreboard.
+#[derive(Debug, Clone, Args)]
+pub(super) struct HarmArgs {
+    /// What happens
+    #[arg(value_enum)]
+    event: Event,
+    #[command(flatten)]
+    lab: LabArgs,
+}
+
+impl HarmArgs {
+    pub async fn run(&self) -> anyhow::Result<ExitCode> {
+        let settings = self.event.settings(self.lab.folder(), self.lab.programs()?)?;
+        self.lab.measure(settings, async |lab: &Lab| harm::measure(lab, self.event).await).await
     }
 }
 

@@ -22,6 +22,9 @@ use std::collections::BTreeSet;
 /// An MTU black hole drops packets that are longer than this. Small probes and keepalives pass.
 const BLACK_HOLE_BYTES: u16 = 900;
 
+/// Several firewalls take a longer ping for an attack.
+const LARGE_PING_BYTES: u32 = 1_024;
+
 /// The TCP port of an office's servers.
 pub(super) const USERS_PORT: u16 = 443;
 
@@ -73,6 +76,10 @@ pub(super) enum FaultName {
     ReturnRouteLost,
     /// An on-premises router drops the SYNs of private-1
     RouterDropsSyns,
+    /// Both routers drop long pings, and no other long packets
+    LargePingsDropped,
+    /// The host at the site drops all SYNs but those to port 443, as after `ufw enable`
+    HostClosesPorts,
     /// The core router forwards nothing; both tunnels stay up
     SiteDown,
     /// `arbiterd` on a gateway is killed; the gateway still forwards
@@ -223,6 +230,18 @@ impl Lab {
             | FaultName::DropsPort
             | FaultName::DropsWitness => inner.drop_at(side.gateway, "drops", &Rules::forwarded(name)).await,
             FaultName::RouterDropsSyns => inner.drop_at(side.router, "drops", &Rules::forwarded(name)).await,
+            FaultName::LargePingsDropped => {
+                let rules =
+                    Rules::arriving(&format!("icmp type echo-request ip length > {LARGE_PING_BYTES}"));
+                for side in SIDES {
+                    inner.drop_at(side.router, "large_pings", &rules).await?;
+                }
+                Ok(())
+            }
+            FaultName::HostClosesPorts => {
+                let closed = format!("tcp dport != {USERS_PORT} {}", FaultName::DropsSyns.dropped());
+                inner.drop_at(Host::OnPremises, "closed_ports", &Rules::arriving(&closed)).await
+            }
             FaultName::SiteDown => inner.drop_at(Host::Core, "drops", &Rules::forwarded(name)).await,
             FaultName::ReturnRouteLost => inner.drop_at(side.router, "no_return", &Rules::to_subnet()).await,
             FaultName::ArbiterdKilled if self.settings.installation.is_some() => {
@@ -419,6 +438,10 @@ impl Rules {
 
     fn forwarded(fault: FaultName) -> Self {
         Self { forward: format!("        {} drop\n", fault.dropped()), ..Self::default() }
+    }
+
+    fn arriving(condition: &str) -> Self {
+        Self { inward: format!("        {condition} drop\n"), ..Self::default() }
     }
 
     fn to_subnet() -> Self {

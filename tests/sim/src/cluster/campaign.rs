@@ -2,7 +2,7 @@
 
 use super::excused::{self, Excused, ExcusedOutage};
 use super::lost::LostTraffic;
-use super::nemesis::Nemesis;
+use super::nemesis::{NEMESES, Nemesis};
 use super::policy::Nodes;
 use super::run::{Run, run};
 use super::shape::Shape;
@@ -81,8 +81,6 @@ pub struct Summary {
     pub violations: Vec<Failure>,
     /// The lost traffic of all seeds.
     pub lost: LostTraffic,
-    /// Its parts for each kind of fault, if they come one at a time.
-    pub lost_by_fault: BTreeMap<&'static str, LostTraffic>,
     /// Seeds with an everyday network, and their part of the lost traffic.
     pub everyday_seeds: u64,
     pub everyday_lost: LostTraffic,
@@ -143,8 +141,7 @@ impl Campaign {
                 true => summary.everyday_seeds >= SEEDS_FOR_ALL,
                 false => it.fits.is_none() || drawn >= DRAWN_FOR_ALL,
             };
-            let wanted =
-                shape.kinds().iter().filter(|it| shape.wants(it.name) && it.suits(largest) && occurs(it));
+            let wanted = NEMESES.iter().filter(|it| shape.wants(it.name) && it.suits(largest) && occurs(it));
             let names = wanted.flat_map(|nemesis| nemesis.counted());
             summary.never_landed = names.filter(|name| !summary.landed.contains_key(name)).collect();
         }
@@ -180,9 +177,6 @@ impl Campaign {
     fn add_lost_traffic(&mut self, run: &Run) {
         let summary = &mut self.summary;
         summary.lost += run.lost;
-        for (kind, lost) in &run.lost_by_fault {
-            *summary.lost_by_fault.entry(kind).or_default() += *lost;
-        }
         if self.plan.shape.is_everyday(run.seed) {
             summary.everyday_seeds += 1;
             summary.everyday_lost += run.lost;

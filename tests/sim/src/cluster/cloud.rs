@@ -88,6 +88,8 @@ pub(super) struct Inner {
     /// The role of all nodes may not write the owner tag.
     pub(super) denies_tags: bool,
     ec2: Ec2,
+    /// No instance stops or boots faster.
+    changes_take: Duration,
     pub(super) fleet: Fleet,
     /// How many further starts of an instance fail. It then falls back to `Stopped`.
     failing: BTreeMap<InstanceId, u64>,
@@ -131,6 +133,7 @@ impl Cloud {
             routes_denied_to: None,
             denies_tags: false,
             ec2,
+            changes_take: Duration::ZERO,
             fleet: Fleet::default(),
             failing: BTreeMap::new(),
             unreachable_from: BTreeSet::new(),
@@ -175,6 +178,11 @@ impl Cloud {
 
     pub(super) fn with<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {
         f(&mut self.inner.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Most runs shorten this time together with the policy's waits.
+    pub fn slow_down_instances(&self, changes_take: Duration) {
+        self.with(|inner| inner.changes_take = changes_take);
     }
 
     pub fn call_faults(&self, change: impl FnOnce(&mut CallFaults)) {
@@ -471,6 +479,7 @@ impl Cloud {
 
     fn later(&self, next: Transition) {
         let (cloud, Transition { instance, from, to, after }) = (self.clone(), next);
+        let after = after.max(self.with(|inner| inner.changes_take));
         tokio::spawn(async move {
             tokio::time::sleep(after).await;
             if cloud.with(|inner| inner.ec2.moves(&instance, from, to)) && to == InstanceState::Running {

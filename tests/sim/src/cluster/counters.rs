@@ -57,6 +57,7 @@ pub struct Counters {
     pub per_subnet: u64,
     /// A sender without answers falls silent, as TCP does.
     needs_answers: bool,
+    opens_connections: bool,
     inner: Mutex<Inner>,
 }
 
@@ -65,8 +66,19 @@ impl Counters {
     pub fn draw(seed: u64, policy: &Policy) -> Option<Self> {
         let mut random = Random::new(seed, 22);
         let per_subnet = random.pick(&[0, 4, 60, 60, 600])?;
-        let counters = Self { per_subnet, needs_answers: random.chance(700), inner: Mutex::default() };
+        let counters = Self {
+            per_subnet,
+            needs_answers: random.chance(700),
+            opens_connections: true,
+            inner: Mutex::default(),
+        };
         (!policy.receivers.is_empty() && random.chance(800)).then_some(counters)
+    }
+
+    /// Traffic that never pauses. Without new connections it is a call, which goes on without answers.
+    pub fn steady(per_subnet: u64, opens_connections: bool) -> Self {
+        let inner = Mutex::new(Inner { healed_ms: Some(0), ..Inner::default() });
+        Self { per_subnet, needs_answers: opens_connections, opens_connections, inner }
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -84,9 +96,10 @@ impl Counters {
         self.inner().rates_at(now_ms)
     }
 
-    /// `None` if the subnets are idle.
+    /// `None` if the subnets open no connections.
     pub const fn connects_every_ms(&self) -> Option<u64> {
         match self.per_subnet {
+            _ if !self.opens_connections => None,
             0 => None,
             BUSY_PACKETS.. => Some(500),
             _ => Some(2_000),

@@ -39,24 +39,27 @@ struct Reply {
 }
 
 impl Kernel {
-    fn follow(&mut self, world: &World, target: Ipv4Addr, exchange: Exchange<'_>, sighting: Sighting) {
+    fn follow(&mut self, world: &World, key: &ProbeKey, exchange: Exchange<'_>, sighting: Sighting) {
         self.show(self.gateway, 0, sighting);
         if !world.forwards_request(self.gateway, exchange) {
             return;
         }
         self.show(self.gateway, 0, Sighting { stage: Stage::Forwarded, ..sighting });
 
-        let Some(Reply { gateway, after_ms }) = self.reply(world, target, exchange) else { return };
+        let Some(Reply { gateway, after_ms }) = self.reply(world, key, exchange) else { return };
         self.show(gateway, after_ms, Sighting { stage: Stage::Returned, ..sighting });
         if world.forwards_reply(gateway, exchange) {
             self.show(gateway, after_ms, Sighting { stage: Stage::Delivered, ..sighting });
         }
     }
 
-    fn reply(&mut self, world: &World, target: Ipv4Addr, exchange: Exchange<'_>) -> Option<Reply> {
-        let truth = &self.sim.truth;
+    fn reply(&mut self, world: &World, key: &ProbeKey, exchange: Exchange<'_>) -> Option<Reply> {
+        let (truth, target) = (&self.sim.truth, key.target);
         let is_dead = target.octets()[3] == PROBED_HOST && truth.route_target_is_dead();
         if is_dead || !truth.answers_through(GATEWAYS[self.gateway], target) {
+            return None;
+        }
+        if !self.sim.filters.answer(key.source, target, exchange, self.sim.trace.now_ms()) {
             return None;
         }
 
@@ -87,7 +90,7 @@ impl Kernel {
         if is_router(target.into()) && (has_own_route || is_alone) {
             Some(self.gateway)
         } else {
-            world.way_back(table, site)
+            world.way_back_from(self.gateway, table, site)
         }
     }
 
@@ -130,7 +133,7 @@ impl Wire for Kernel {
             let exchange = Exchange { table: route.table(), site, packet: kind };
             self.follow(
                 &world,
-                key.target,
+                key,
                 exchange,
                 Sighting { number: due.number, packet, stage: Stage::Injected },
             );

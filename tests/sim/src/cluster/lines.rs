@@ -2,7 +2,7 @@
 
 use super::bgp_session::{BgpSession, RouterMode, Step};
 use super::packets::{self, BgpRoute, SITES};
-use super::policy::gateways_of;
+use super::policy::{carriers_of, gateways_of};
 use super::random::Random;
 use super::sites::{Routers, Site};
 use super::traffic::{ALL, BACK, Demand, Line, Load, THERE, either};
@@ -26,6 +26,13 @@ const BFD_RETRY_MS: (u64, u64) = (300, 1_000);
 const PINGS_FALL_MS: u64 = 2_500;
 const PINGS_RISE_MS: u64 = 1_000;
 
+/// The same for a cluster with the default probes.
+const CLUSTER_FALL_MS: u64 = 350;
+const CLUSTER_RISE_MS: u64 = 1_000;
+
+/// BGP over Direct Connect, with the shortest times of BFD that AWS accepts.
+const DIRECT_ROUTERS: Routers = Routers::Track { fall_ms: 900, rise_ms: 3_000 };
+
 /// A queue drops packets from this percentage of its length on, because packets come in bursts.
 const DROPS_FROM_PERCENT: u64 = 70;
 
@@ -40,6 +47,8 @@ const BFD_BYTES: u64 = 52;
 #[derive(Debug, Default)]
 struct State {
     line: Line,
+    /// It is Direct Connect, and no tunnel.
+    is_direct: bool,
     /// Each of these is for both directions.
     demands: [Demand; 2],
     queued_ms: [u64; 2],
@@ -80,11 +89,17 @@ impl State {
         self.count_load(condition);
         self.answers_in_ms = self.answers_in_ms.saturating_sub(STEP_MS);
 
-        if site.has_sessions {
+        if self.is_direct {
+            self.ping_gateway(DIRECT_ROUTERS, condition);
+        } else if site.has_sessions {
             self.speak_bfd(condition, random);
         } else {
-            self.ping_gateway(condition);
+            self.ping_gateway(site.routers, condition);
         }
+    }
+
+    const fn is_up_for_bfd(&self) -> bool {
+        if self.is_direct { !self.seems_dead } else { self.has_session }
     }
 
     fn next_queue_ms(&self, direction: usize, random: &mut Random) -> u64 {
@@ -175,11 +190,16 @@ impl State {
         mode_changes || self.bgp.at_router != before
     }
 
-    fn ping_gateway(&mut self, condition: Condition) {
+    fn ping_gateway(&mut self, routers: Routers, condition: Condition) {
+        let (fall_ms, rise_ms) = match routers {
+            Routers::Track { fall_ms, rise_ms } => (fall_ms, rise_ms),
+            Routers::Follow => (CLUSTER_FALL_MS, CLUSTER_RISE_MS),
+            _ => (PINGS_FALL_MS, PINGS_RISE_MS),
+        };
         self.contradicted_ms =
             if condition.works == self.seems_dead { self.contradicted_ms + STEP_MS } else { 0 };
 
-        let needed_ms = if self.seems_dead { PINGS_RISE_MS } else { PINGS_FALL_MS };
+        let needed_ms = if self.seems_dead { rise_ms } else { fall_ms };
         if self.contradicted_ms >= needed_ms {
             self.seems_dead = !self.seems_dead;
             self.contradicted_ms = 0;
@@ -192,6 +212,8 @@ struct Inner {
     /// By gateway and site.
     states: BTreeMap<(NodeId, usize), State>,
     loads: [Vec<Load>; SITES],
+    /// Those of each site. Each look at the packets gets them.
+    return_routes: [Arc<BTreeMap<String, Vec<usize>>>; SITES],
     /// What each site has learnt by BGP.
     learnt: [Arc<BTreeMap<String, Vec<BgpRoute>>>; SITES],
 }
@@ -200,23 +222,22 @@ struct Inner {
 #[derive(Debug, Clone)]
 pub struct Lines {
     sites: Arc<[Site; SITES]>,
-    /// Those of each site. Each look at the packets gets them.
-    return_routes: [Arc<BTreeMap<String, Vec<usize>>>; SITES],
     gateways: &'static [NodeId],
     inner: Arc<Mutex<Inner>>,
 }
 
 impl Lines {
     pub fn new(sites: [Site; SITES], policy: &Policy) -> Self {
-        let gateways = gateways_of(policy);
+        let gateways = carriers_of(policy);
         let mut inner = Inner::default();
         for (number, site) in sites.iter().enumerate().filter(|(_, site)| site.line.capacity_kbit > 0) {
             for &node in gateways {
-                inner.states.insert((node, number), State { line: site.line, ..State::default() });
+                let is_direct = !gateways_of(policy).contains(&node);
+                inner.states.insert((node, number), State { line: site.line, is_direct, ..State::default() });
             }
         }
-        let return_routes = sites.each_ref().map(|site| Arc::new(site.return_routes.clone()));
-        Self { sites: Arc::new(sites), return_routes, gateways, inner: Arc::new(Mutex::new(inner)) }
+        inner.return_routes = sites.each_ref().map(|site| Arc::new(site.return_routes.clone()));
+        Self { sites: Arc::new(sites), gateways, inner: Arc::new(Mutex::new(inner)) }
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -243,18 +264,26 @@ impl Lines {
             let site = &self.sites[number];
             let states = self.gateways.iter().map(|node| inner.states.get(&(*node, number)));
             let trusts = match site.routers {
-                Routers::SpeakBfd => states.map(|state| Some(state?.has_session)).collect(),
-                Routers::Ping => states.map(|state| Some(!state?.seems_dead)).collect(),
-                Routers::HaveOneTunnel => None,
+                Routers::SpeakBfd => states.map(|state| Some(state?.is_up_for_bfd())).collect(),
+                Routers::Ping | Routers::Track { .. } | Routers::Follow => {
+                    states.map(|state| Some(!state?.seems_dead)).collect()
+                }
+                Routers::NeverLearn => Some(vec![true; self.gateways.len()]),
+                Routers::HaveOneTunnel | Routers::SeeOnlyGateways => None,
             };
             packets::Site {
                 has_firewalls: site.has_firewalls,
-                return_routes: Arc::clone(&self.return_routes[number]),
+                return_routes: Arc::clone(&inner.return_routes[number]),
                 trusts,
                 learnt: Arc::clone(&inner.learnt[number]),
                 falls_back_to_bfd: site.falls_back_to_bfd,
+                sees_only_gateways: site.routers == Routers::SeeOnlyGateways,
             }
         })
+    }
+
+    pub fn set_return_routes(&self, site: usize, routes: BTreeMap<String, Vec<usize>>) {
+        self.inner().return_routes[site] = Arc::new(routes);
     }
 
     /// The routers of a site compare the announcements that they have.

@@ -5,7 +5,7 @@
 
 use super::lines::Lines;
 use super::packets::{Entry, Hop, World};
-use super::policy::{GATEWAYS, gateways_of};
+use super::policy::{DIRECT_LINE, GATEWAYS, carriers_of, gateways_of};
 use super::sim::Sim;
 use super::truth::number_of;
 use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
@@ -80,19 +80,26 @@ impl Sim {
             };
             match GATEWAYS.iter().position(is_it) {
                 Some(gateway) => Hop::Gateway(gateway),
+                None if wanted.paths.iter().any(|path| path.gateway.is_none() && path.target == *target) => {
+                    number_of(DIRECT_LINE).map_or(Hop::BlackHole, Hop::Gateway)
+                }
                 None if matches!(target, Target::Gateway(_)) => Hop::Internet,
                 None => Hop::BlackHole,
             }
         };
         let mut world = World {
             tables: BTreeMap::new(),
-            gateways: self.gateways().iter().map(|node| self.truth.gateway_for_packets(*node)).collect(),
+            gateways: carriers_of(&self.policy)
+                .iter()
+                .map(|node| self.truth.gateway_for_packets(*node))
+                .collect(),
             sites: self.lines.as_ref().map(Lines::sites_for_packets).unwrap_or_default(),
             shared: self.truth.address_for_packets(),
             detours: GATEWAYS.map(|node| self.truth.detours(node)),
             cut_links: self.cut_links(),
             link: self.link.unwrap_or_default(),
             partial_faults: self.truth.partial_faults(),
+            blocked: self.filters.blocked(),
         };
         self.cloud.each_route(|table, destination, target| {
             world.tables.entry(table.to_owned()).or_default().extend(Entry::new(destination, hop(target)));

@@ -9,7 +9,7 @@
 
 use super::partial::{Dropped, Exchange, Packet, PartialFault};
 use arbiter_core::policy::Bgp;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
@@ -109,6 +109,8 @@ pub struct Site {
     pub learnt: Arc<BTreeMap<String, Vec<BgpRoute>>>,
     /// Without such a route, the routers go by `trusts`.
     pub falls_back_to_bfd: bool,
+    /// The gateways masquerade, so none of the routes above counts.
+    pub sees_only_gateways: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -146,6 +148,8 @@ pub enum Lost {
     Gateway,
     Detour,
     Tunnel,
+    /// Nothing behind the routers answers.
+    Site,
     WayBack,
     /// The answer takes another tunnel than the packet, and a firewall drops it.
     Firewall,
@@ -164,6 +168,8 @@ pub struct World {
     pub cut_links: Vec<(usize, usize)>,
     pub link: LinkSetup,
     pub partial_faults: Vec<PartialFault>,
+    /// The tables whose subnets are blocked behind all routers of the first site.
+    pub blocked: BTreeSet<String>,
 }
 
 impl World {
@@ -245,8 +251,14 @@ impl World {
             return Err(Lost::Tunnel);
         }
 
-        let back =
-            self.way_back(table, site).filter(|back| self.carries(*back, site)).ok_or(Lost::WayBack)?;
+        if site == 0 && self.blocked.contains(table) {
+            return Err(Lost::Site);
+        }
+
+        let back = self
+            .way_back_from(there, table, site)
+            .filter(|back| self.carries(*back, site))
+            .ok_or(Lost::WayBack)?;
         if self.dropped_at(back).any(|dropped| dropped.includes_reply(exchange)) {
             return Err(Lost::WayBack);
         }
@@ -308,10 +320,20 @@ impl World {
         }
     }
 
+    /// The tunnel through which a site answers a packet that has come through this one.
+    pub fn way_back_from(&self, there: usize, table: &str, site: usize) -> Option<usize> {
+        if self.sites[site].sees_only_gateways { Some(there) } else { self.way_back(table, site) }
+    }
+
     /// The tunnel through which a site answers a subnet: the best one that seems to work and is not withdrawn, whichever the packet came
     /// through. Routers that must find this out have a route of last resort.
     pub fn way_back(&self, table: &str, site: usize) -> Option<usize> {
-        let Site { return_routes, trusts, learnt, falls_back_to_bfd, .. } = &self.sites[site];
+        let Site { return_routes, trusts, learnt, falls_back_to_bfd, sees_only_gateways, .. } =
+            &self.sites[site];
+        if *sees_only_gateways {
+            return self.gateway(table, site).map(|gateway| self.exit(gateway, site));
+        }
+
         let order = return_routes.get(table).map_or(&ORDER_FOR_VPC[..self.gateways.len()], Vec::as_slice);
         let mut order = order.iter().copied().filter(|gateway| self.gateways[*gateway].is_announced[site]);
         if let Some(learnt) = learnt.get(table).or(learnt.get(ANY_TABLE)) {

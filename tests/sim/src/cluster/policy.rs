@@ -3,9 +3,7 @@
 
 use super::packets::{self, MOST_GATEWAYS};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{
-    Address, Gateway, NodePolicy, Policy, Probe, Remediation, Resource, Subject, Timing,
-};
+use arbiter_core::policy::{Gateway, NodePolicy, Policy, Probe, Remediation, Resource, Subject, Timing};
 use arbiter_reference::{eni, gateway, instance, probe, share_address, tunnel, without_probes};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -15,6 +13,14 @@ pub const GATEWAYS: [NodeId; MOST_GATEWAYS] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The nodes of the gateways that this policy has.
 pub fn gateways_of(policy: &Policy) -> &'static [NodeId] {
     &GATEWAYS[..policy.gateways.len()]
+}
+
+/// Direct Connect takes the place of a third gateway. No fault of that node may be added to it.
+pub const DIRECT_LINE: NodeId = GATEWAYS[2];
+
+/// Who has a line to the sites: the gateways, and Direct Connect if a path has no gateway.
+pub fn carriers_of(policy: &Policy) -> &'static [NodeId] {
+    if policy.paths.iter().any(|path| path.gateway.is_none()) { &GATEWAYS } else { gateways_of(policy) }
 }
 
 /// The number of nodes of a run.
@@ -150,17 +156,6 @@ pub fn with_address(nodes: Nodes) -> Policy {
         }
     }
     policy
-}
-
-/// Gives all waits the defaults that users have.
-pub fn restore_default_waits(policy: &mut Policy) {
-    policy.timing = Timing::default();
-    policy.remediation = Remediation::default();
-    for route in policy.routes.iter_mut() {
-        if let Resource::Address { settings, .. } = &mut route.resource {
-            Address::NUMBERS.iter().for_each(|number| (number.set)(settings, number.default));
-        }
-    }
 }
 
 fn node(id: u64, name: &str, zone: char) -> NodePolicy {

@@ -171,7 +171,9 @@ impl SimProber {
             {
                 Some(running) => running.renamed(probe.clone()),
                 None => {
-                    Pings::new(probe.clone(), lines.end(self.me, site), self.truth.clone(), self.clock.now())
+                    // Only a path without a gateway has several observers.
+                    let carrier = if probe.observers.len() > 1 { policy::DIRECT_LINE } else { self.me };
+                    Pings::new(probe.clone(), lines.end(carrier, site), self.truth.clone(), self.clock.now())
                 }
             };
             pings.insert(probe.id, running);
@@ -183,7 +185,9 @@ impl SimProber {
     fn spare_sessions(&self) {
         let Some(lines) = &self.lines else { return };
         let mut multipliers = [0; packets::SITES];
-        for (site, multiplier) in self.pings().values().map(Pings::least_multiplier) {
+        let pings = self.pings();
+        let own = pings.values().filter(|pings| pings.probe().observers.len() == 1);
+        for (site, multiplier) in own.map(Pings::least_multiplier) {
             multipliers[site] = multipliers[site].max(multiplier);
         }
 

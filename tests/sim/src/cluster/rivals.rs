@@ -7,6 +7,7 @@ use super::policy::{GATEWAYS, Nodes, reference};
 use super::random::Random;
 use super::run::in_virtual_time;
 use super::sim::Sim;
+use super::surroundings::Surroundings;
 use super::trace::Trace;
 use arbiter_core::command::Operation;
 use arbiter_core::evidence::READ_STALENESS_MS;
@@ -63,7 +64,9 @@ impl Rivalry {
     async fn play(self) -> Result<(), String> {
         let old = Sim::new(self.seed, PAUSE, reference(Nodes::Three), None);
         let cloud = old.cloud.shared_with(Trace::new());
-        let new = Sim::in_cloud(cloud, self.seed + 1_000_000, PAUSE, self.policy_of_rival(), None);
+        let (seed, policy) = (self.seed + 1_000_000, self.policy_of_rival());
+        let surroundings = Surroundings::draw(seed, &policy, None);
+        let new = Sim::in_cloud(cloud, seed, PAUSE, policy, surroundings);
         old.cloud.with(|inner| inner.denies_tags = !self.may_claim);
 
         let clusters = Clusters { rivalry: self, old, new };

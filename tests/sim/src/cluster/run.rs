@@ -5,9 +5,8 @@ use super::counters::Counters;
 use super::excused::Excused;
 use super::installation;
 use super::invariants::{self, l1, l2, t3, t4};
-use super::lines::{self, Lines};
+use super::lines::Lines;
 use super::lost::LostTraffic;
-use super::nemesis::lasting::LASTING;
 use super::nemesis::{NEMESES, Nemesis, Running};
 use super::panics;
 use super::planted::{self, Planted};
@@ -15,7 +14,6 @@ use super::policy::GATEWAYS;
 use super::random::Random;
 use super::scenario::{Fault, Scenario};
 use super::shape::Shape;
-use super::shared_tunnel;
 use super::sim::Sim;
 use super::standstill;
 use arbiter_core::command::{Mode, Operation};
@@ -68,8 +66,6 @@ pub struct Run {
     /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
     pub longest_stopped_ms: u64,
     pub lost: LostTraffic,
-    /// Empty unless the faults come one at a time. Then `lost` is its sum, without the start and the operators' final commands.
-    pub lost_by_fault: BTreeMap<&'static str, LostTraffic>,
     pub excused: Excused,
     pub violations: Vec<Violation>,
     /// Two runs with the same digest were the same.
@@ -100,14 +96,7 @@ fn play(scenario: &Scenario, bug: Option<&'static Planted>, at_once: usize) -> s
         let lines = scenario.sites.clone().map(|sites| Lines::new(sites, &scenario.policy));
         let sim = Sim::new(seed, Duration::from_secs(scenario.pause_s), scenario.policy.clone(), lines);
         sim.trace.say(installation::describe(&sim.policy));
-        if let Some(lines) = sim.lines.clone() {
-            sim.trace.say(lines.describe());
-            tokio::spawn(lines::run(lines, sim.truth.clone(), Random::new(seed, 20)));
-        }
-        if let Some(holder) = sim.holder() {
-            sim.truth.share_address(holder);
-            tokio::spawn(shared_tunnel::strongswan(Arc::clone(&sim)));
-        }
+        sim.start_tunnels();
         halts_after_check(Some(&sim));
         if seed.is_multiple_of(UNPINGABLE_EVERY) {
             sim.truth.forbid_pings(GATEWAYS[usize::from(seed.is_multiple_of(2))]);
@@ -148,7 +137,7 @@ pub(super) fn in_virtual_time<T>(seed: u64, work: impl Future<Output = T>) -> st
 }
 
 fn with_kind(fault: &Fault) -> std::io::Result<(&Fault, Nemesis)> {
-    match NEMESES.iter().chain(LASTING).find(|nemesis| nemesis.name == fault.name) {
+    match NEMESES.iter().find(|nemesis| nemesis.name == fault.name) {
         Some(nemesis) => Ok((fault, *nemesis)),
         None => Err(std::io::Error::other(format!("there is no kind of fault `{}`", fault.name))),
     }
@@ -193,12 +182,7 @@ fn result(sim: &Sim, scenario: &Scenario) -> Run {
         calls: record.calls.len(),
         epochs: record.epochs(),
         longest_stopped_ms: record.longest_stopped_ms,
-        lost: if record.lost_by_fault.is_empty() {
-            record.lost
-        } else {
-            record.lost_by_fault.values().copied().sum()
-        },
-        lost_by_fault: record.lost_by_fault.clone(),
+        lost: record.lost,
         violations: record.violations.clone(),
         digest,
         timeline: std::mem::take(&mut record.lines),

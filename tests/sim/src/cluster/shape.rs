@@ -1,10 +1,9 @@
 //! The settings of a run, and the scenario that a seed draws with them.
 
 use super::installation::{self, Given, MANY_ROUTES};
-use super::nemesis::lasting::{FIRST_AT_MS, LASTING, SLOT_MS};
 use super::nemesis::{NEMESES, Nemesis};
 use super::planted::Planted;
-use super::policy::{Nodes, has_address, reference, restore_default_waits, with_address};
+use super::policy::{Nodes, has_address, reference, with_address};
 use super::random::Random;
 use super::scenario::{Fault, Scenario};
 use super::sites;
@@ -53,8 +52,6 @@ pub struct Shape {
     pub forwarded: bool,
     /// Each site of an everyday network has its own tunnels, BFD, named subnets and a host for forwarded probes.
     pub recommended: bool,
-    /// The faults last for minutes and come one at a time, and the waits have their defaults. This needs an everyday network.
-    pub one_fault: bool,
     /// The installation is drawn, and has this many routes.
     pub routes: Option<u64>,
     /// The kinds of faults to inject. All if empty.
@@ -76,7 +73,6 @@ impl Default for Shape {
             bgp: false,
             forwarded: false,
             recommended: false,
-            one_fault: false,
             routes: None,
             nemeses: Vec::new(),
             planted: None,
@@ -85,11 +81,6 @@ impl Default for Shape {
 }
 
 impl Shape {
-    /// The kinds of faults from which `nemeses` selects.
-    pub const fn kinds(&self) -> &'static [Nemesis] {
-        if self.one_fault { LASTING } else { NEMESES }
-    }
-
     pub(super) fn wants(&self, nemesis: &str) -> bool {
         self.nemeses.is_empty() || self.nemeses.contains(&nemesis)
     }
@@ -154,9 +145,6 @@ impl Shape {
         if self.recommended {
             command += " --recommended";
         }
-        if self.one_fault {
-            command += " --one-fault";
-        }
         if let Some(routes) = self.routes {
             command += &format!(" --routes {routes}");
         }
@@ -167,13 +155,8 @@ impl Shape {
     }
 
     pub fn draw(&self, seed: u64) -> Scenario {
-        let mut policy = self.policy(seed);
-        let Schedule { faults, heals_ms } = if self.one_fault {
-            restore_default_waits(&mut policy);
-            self.one_at_a_time(seed, &policy)
-        } else {
-            self.overlapping(seed, &policy)
-        };
+        let policy = self.policy(seed);
+        let Schedule { faults, heals_ms } = self.overlapping(seed, &policy);
 
         Scenario {
             seed,
@@ -200,26 +183,12 @@ impl Shape {
         Schedule { faults, heals_ms }
     }
 
-    fn one_at_a_time(&self, seed: u64, policy: &Policy) -> Schedule {
-        let (kinds, _) = self.nemeses(seed, policy);
-        let mut random = Random::new(seed, 4);
-        let slots = (1_000 * self.trouble_s).div_ceil(SLOT_MS);
-        // A fault counts its loss at the end of its slot, before anything else begins.
-        let begins_ms = |slot| FIRST_AT_MS + slot * (SLOT_MS + 1);
-
-        let faults = (0..slots).filter_map(|slot| {
-            let name = random.pick(&kinds)?.name.to_owned();
-            Some(Fault { name, number: slot + 1, at_ms: Some(begins_ms(slot)) })
-        });
-        Schedule { faults: faults.collect(), heals_ms: begins_ms(slots) }
-    }
-
     /// The kinds of faults of a run, and its kinds of everyday events.
     fn nemeses(&self, seed: u64, policy: &Policy) -> (Vec<Nemesis>, Vec<Nemesis>) {
         let nodes = policy.nodes.len() as u64;
         let fits = |nemesis: &Nemesis| nemesis.fits.is_none_or(|fits| self.draws(seed) && fits(policy));
         let wanted = |nemesis: &&Nemesis| self.wants(nemesis.name) && nemesis.suits(nodes) && fits(nemesis);
-        let possible = self.kinds().iter().filter(|nemesis| !nemesis.is_everyday || self.is_everyday(seed));
+        let possible = NEMESES.iter().filter(|nemesis| !nemesis.is_everyday || self.is_everyday(seed));
         possible.filter(wanted).partition(|nemesis| !nemesis.is_everyday)
     }
 

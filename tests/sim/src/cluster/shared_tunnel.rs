@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 const LOOK_EVERY: Duration = Duration::from_millis(40);
 
 /// How long EC2 and strongSwan need after a move of the address. Probes would call a path `Down` much sooner.
-const OPENS_AFTER: Duration = Duration::from_millis(800);
+pub const OPENS_AFTER: Duration = Duration::from_millis(800);
 
 /// Dead peer detection removes keys after this long without an answer.
 const DEAD_AFTER: Duration = Duration::from_secs(6);

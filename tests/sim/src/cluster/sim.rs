@@ -5,6 +5,7 @@ use super::cloud::Cloud;
 use super::commit_faults::CommitFaults;
 use super::counters::Counters;
 use super::exemption::Exemption;
+use super::filters::Filters;
 use super::lines::Lines;
 use super::machines::Wanted;
 use super::members::Members;
@@ -12,6 +13,7 @@ use super::net::Net;
 use super::packets::LinkSetup;
 use super::random::Random;
 use super::receivers::Receivers;
+use super::surroundings::Surroundings;
 use super::trace::Trace;
 use super::truth::Truth;
 use arbiter_core::ids::NodeId;
@@ -82,6 +84,7 @@ pub struct Sim {
     pub counters: Option<Counters>,
     /// `None` unless the run has an everyday network.
     pub lines: Option<Lines>,
+    pub filters: Filters,
     pub seed: u64,
     /// The longest time between the beginnings of two faults. Long faults last for a multiple of it.
     pub pause: Duration,
@@ -105,7 +108,8 @@ impl Sim {
     /// A healthy world, without processes yet.
     pub fn new(seed: u64, pause: Duration, policy: Policy, lines: Option<Lines>) -> Arc<Self> {
         let cloud = Cloud::new(seed, &policy, Trace::new());
-        Self::in_cloud(cloud, seed, pause, policy, lines)
+        let surroundings = Surroundings::draw(seed, &policy, lines);
+        Self::in_cloud(cloud, seed, pause, policy, surroundings)
     }
 
     /// The same in an EC2 that may already have a cluster.
@@ -114,8 +118,9 @@ impl Sim {
         seed: u64,
         pause: Duration,
         policy: Policy,
-        lines: Option<Lines>,
+        surroundings: Surroundings,
     ) -> Arc<Self> {
+        let Surroundings { lines, link, counters } = surroundings;
         let trace = cloud.trace.clone();
         let mut random = Random::new(seed, 3);
         let policy = Arc::new(policy);
@@ -126,8 +131,9 @@ impl Sim {
             truth: Truth::new(trace.clone()),
             cloud,
             commit_faults: CommitFaults::new(trace.clone()),
-            link: super::detours::draw(seed, &policy),
-            counters: Counters::draw(seed, &policy),
+            link,
+            counters,
+            filters: Filters::default(),
             lines,
             wanted: Wanted::new(&policy),
             policy,

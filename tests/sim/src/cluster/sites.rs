@@ -2,7 +2,7 @@
 
 use super::installation::site_of;
 use super::packets::{ANY_TABLE, SITES};
-use super::policy::GATEWAYS;
+use super::policy::{DIRECT_LINE, GATEWAYS};
 use super::random::Random;
 use super::traffic::Line;
 use super::truth::number_of;
@@ -20,6 +20,17 @@ pub enum Routers {
     Ping,
     /// The gateways share an address, so the router has only one tunnel.
     HaveOneTunnel,
+    /// They ping, and need these times to give a tunnel up and to take it again.
+    Track {
+        fall_ms: u64,
+        rise_ms: u64,
+    },
+    /// Their return routes are static.
+    NeverLearn,
+    /// The gateways masquerade, so each reply goes to the gateway that has sent the packet.
+    SeeOnlyGateways,
+    /// A cluster at the site pings the gateways, and follows the assignments that it hears.
+    Follow,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,10 +62,18 @@ pub fn subnets(policy: &Policy, site: usize) -> impl Iterator<Item = &Route> {
     policy.routes.iter().filter(move |route| route.is_in_table() && site_of(route) == site)
 }
 
+/// The same for all sites.
+pub fn all_subnets(policy: &Policy) -> impl Iterator<Item = &Route> {
+    (0..SITES).flat_map(|site| subnets(policy, site))
+}
+
 /// The numbers of a route's gateways, its home first.
 pub fn gateways_in_order(policy: &Policy, route: &Route) -> Vec<usize> {
-    let gateways = route.paths.iter().filter_map(|path| policy.gateway(policy.path(path)?.gateway.as_ref()?));
-    gateways.filter_map(|gateway| number_of(gateway.node)).collect()
+    route
+        .paths
+        .iter()
+        .filter_map(|path| number_of(policy.node_of_path(path).unwrap_or(DIRECT_LINE)))
+        .collect()
 }
 
 /// Whether the gateway speaks BGP with its router, or has a BFD session with it and pings nothing else through that tunnel.
@@ -115,7 +134,7 @@ fn draw_site(policy: &Policy, site: usize, random: &mut Random) -> Option<Site> 
 }
 
 /// `None` if the site speaks no BGP.
-fn bgp_networks(policy: &Policy, site: usize) -> Option<BTreeMap<String, Destination>> {
+pub fn bgp_networks(policy: &Policy, site: usize) -> Option<BTreeMap<String, Destination>> {
     policy.bgp_session(subnets(policy, site).next()?.paths.first()?)?;
     let vpc = policy.bgp.as_ref()?.networks.first()?;
     let own = subnets(policy, site).filter_map(|route| Some((route.table(), route.subnets.first()?)));

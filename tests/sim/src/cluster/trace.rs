@@ -136,8 +136,6 @@ pub struct Record {
     /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
     pub longest_stopped_ms: u64,
     pub lost: LostTraffic,
-    /// Its parts for each kind of fault, if they come one at a time.
-    pub lost_by_fault: BTreeMap<&'static str, LostTraffic>,
     pub excused: Excused,
     /// How many commands operators have sent.
     pub commands: usize,

@@ -70,6 +70,8 @@ struct Inner {
     unannounced: BTreeSet<(NodeId, usize)>,
     /// The host that the probe of a route asks.
     route_target_is_dead: bool,
+    /// Targets of pings that are switched off.
+    targets_off: BTreeSet<Ipv4Addr>,
     /// Sites whose probed hosts don't answer, although all other hosts do.
     silent_sites: BTreeSet<usize>,
     /// Sites whose routers have switched BFD off, and say `AdminDown`.
@@ -137,6 +139,7 @@ impl Inner {
         self.tunnel_works(node, site)
             && (is_router(target.into()) || !self.without_lan.contains(&(node, site)))
             && !self.silent_sites.contains(&site)
+            && !self.targets_off.contains(&target)
             && ![NOBODY, RETIRED].contains(&target.octets()[3])
     }
 
@@ -245,6 +248,10 @@ impl Truth {
 
     pub fn set_route_target_dead(&self, is_dead: bool) {
         self.look(|inner| inner.route_target_is_dead = is_dead);
+    }
+
+    pub fn set_target_off(&self, target: Ipv4Addr, is_off: bool) {
+        self.look(|inner| set(&mut inner.targets_off, target, is_off));
     }
 
     /// The hosts that are probed at this site, and no others, stop answering.

@@ -2,5 +2,6 @@
 
 mod planted;
 mod rivals;
+mod scoreboard;
 mod simulation;
 mod stored;

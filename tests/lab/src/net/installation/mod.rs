@@ -9,6 +9,7 @@
 //!   └── control ── manual ───┴── hosts/enter ──► laptop ── hosts/laptop/ssh
 //! ```
 
+pub(super) mod harm;
 mod systems;
 pub(super) mod world;
 
@@ -113,8 +114,11 @@ pub(super) async fn prepare(lab: &Lab) -> anyhow::Result<()> {
     let end = type_in(lab, &words).await?;
     anyhow::ensure!(end.success(), "the quick start has failed");
 
-    let admin = Person::named(ADMIN, &lab.folder_of(Host::Laptop), &installation.programs);
-    lab.watch.ask_as(&admin.credentials()?, TAG.1)
+    lab.watch.ask_as(&admin(lab, installation).credentials()?, TAG.1)
+}
+
+fn admin(lab: &Lab, installation: &Installation) -> Person {
+    Person::named(ADMIN, &lab.folder_of(Host::Laptop), &installation.programs)
 }
 
 /// Runs `tests/lab/manual`, and answers its requests meanwhile.

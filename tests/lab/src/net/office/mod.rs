@@ -11,7 +11,7 @@ mod observed;
 mod outage;
 mod run;
 mod throughput;
-mod users;
+pub(super) mod users;
 
 pub use case::Case;
 pub use observed::{BadDrain, Ending, Observed, Outage, Tally};

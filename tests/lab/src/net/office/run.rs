@@ -2,7 +2,7 @@
 
 use super::case::{Case, Script};
 use super::observed::{Ending, Observed};
-use super::users::{self, DYING_SERVER, Load, SERVERS, Users};
+use super::users::{self, Load, Users};
 use super::{nat, throughput};
 use crate::demo::snapshot::{self, Snapshot, Unmet};
 use crate::net::cluster::PORT;
@@ -61,10 +61,7 @@ impl Run<'_> {
         script: impl Future<Output = anyhow::Result<Observed>>,
     ) -> anyhow::Result<Observed> {
         let lab = self.lab;
-        let servers = SERVERS.iter().chain([&DYING_SERVER]);
-        let addresses: Vec<_> = servers.map(|server| format!("address add {server}/24 dev eth0")).collect();
-        lab.lock().await.machine(Host::OnPremises)?.ip(&addresses).await?;
-
+        users::add_servers(lab).await?;
         day::prepare(lab, self.say).await?;
         lab.meter.stop();
 

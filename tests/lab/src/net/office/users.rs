@@ -2,6 +2,7 @@
 
 use super::observed::Tally;
 use crate::net::faults::USERS_PORT;
+use crate::net::lab::Lab;
 use crate::net::machine::Pids;
 use crate::net::topology::{Host, SIDES};
 use crate::net::traffic::{self, ANSWER_LIMIT};
@@ -30,8 +31,11 @@ const REQUEST: [u8; 3_000] = [0; 3_000];
 const SYSLOG_KBIT_PER_SECOND: u64 = 200;
 const TICK: Duration = Duration::from_millis(100);
 
+/// The time between two connections of [`Load::Steady`].
+pub(in crate::net) const STEADY_EVERY: Duration = TICK.saturating_mul(3);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Load {
+pub(in crate::net) enum Load {
     Idle,
     /// Three connections a second for 2 s, and then none for 3 s.
     Bursts,
@@ -68,7 +72,7 @@ impl Load {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Connection {
+pub(in crate::net) struct Connection {
     pub from: Host,
     pub began: Instant,
     pub has_failed: bool,
@@ -76,7 +80,7 @@ pub(super) struct Connection {
 
 /// A case lasts minutes, which bounds the record.
 #[derive(Default)]
-pub(super) struct Users {
+pub(in crate::net) struct Users {
     ended: Mutex<Vec<Connection>>,
 }
 
@@ -131,8 +135,15 @@ async fn connect(pids: &Pids, from: Host, server: Ipv4Addr) -> anyhow::Result<Co
     Ok(Connection { from, began, has_failed })
 }
 
+/// Gives the host at the site the addresses of the servers.
+pub(in crate::net) async fn add_servers(lab: &Lab) -> anyhow::Result<()> {
+    let servers = SERVERS.iter().chain([&DYING_SERVER]);
+    let addresses: Vec<_> = servers.map(|server| format!("address add {server}/24 dev eth0")).collect();
+    lab.lock().await.machine(Host::OnPremises)?.ip(&addresses).await
+}
+
 /// Answers on all addresses of the host at the site.
-pub(super) async fn serve(pids: &Pids) -> anyhow::Result<Infallible> {
+pub(in crate::net) async fn serve(pids: &Pids) -> anyhow::Result<Infallible> {
     let everywhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, USERS_PORT));
     traffic::serve(&traffic::listen_at(pids, Host::OnPremises, everywhere)?).await
 }

@@ -8,6 +8,7 @@ mod effects;
 pub mod l1;
 pub mod l2;
 pub mod own_repairs;
+mod reported;
 mod s4;
 pub mod s5;
 pub mod s6;
@@ -22,11 +23,9 @@ pub mod t4;
 #[cfg(test)]
 mod tests;
 
-use super::installation::{probed_route, site_of};
 use super::lost::Counter;
 use super::sim::Sim;
 use super::trace::{Accepted, Proposed, Record};
-use crate::cluster::packets::{SITES, World};
 use arbiter_core::ids::IntentId;
 use arbiter_guarantees::{Intents, calls_in_quiet_pauses, calls_without_intent, older_calls};
 use arbiter_simulated_ec2::described_intent;
@@ -45,12 +44,8 @@ pub async fn follow_packets(sim: Arc<Sim>) {
     loop {
         tokio::time::sleep(Duration::from_millis(sight::LOOK_MS)).await;
         let sight = sight::Sight::of(&sim);
-        if let Some((route, _)) = probed_route(&sim.policy) {
-            sim.truth.set_probed_route_works(sight.world.round_trip(route.table(), site_of(route)).is_ok());
-        }
-        count_for_speakers(&sim, &sight.world);
+        sim.show_packets(&sight.world);
         counter.look(&sim, &sight.world);
-        sim.counters.iter().for_each(|counters| counters.look(&sim, &sight.world));
         s4::note_lost_packets(&sim, &sight.world);
         drops.look(&sim, &sight);
         let losses = places.look(&sim, &sight);
@@ -67,20 +62,6 @@ pub async fn follow_packets(sim: Arc<Sim>) {
             l2::explain(&sim).await;
             sim.trace.violation(guarantee, says);
         }
-    }
-}
-
-/// Shows each BFD speaker its counters. It takes a node's own probes for traffic if the gateway forwards packets to any site.
-fn count_for_speakers(sim: &Sim, world: &World) {
-    for (gateway, node) in sim.gateways().iter().enumerate() {
-        if sim.truth.withdrawn(*node) == [false; SITES] {
-            continue;
-        }
-        let sends: [bool; SITES] = std::array::from_fn(|site| world.sends_into(gateway, site));
-        let probes_count = sends.contains(&true) && sim.state(*node).is_some();
-        (0..SITES)
-            .filter(|site| sends[*site] || probes_count)
-            .for_each(|site| sim.truth.count_traffic(*node, site));
     }
 }
 

@@ -2,17 +2,17 @@
 //! is not `Down`. This is checked by the recorded evidence, and the evidence by the simulated world. Names have the meaning of the policy
 //! that the intent names.
 
+use super::reported::{Reported, Reports};
 use crate::cluster::installation::site_of;
 use crate::cluster::packets::{SITES, World};
 use crate::cluster::partial::{Exchange, Packet};
 use crate::cluster::sim::Sim;
-use crate::cluster::trace::{Proposed, Record};
+use crate::cluster::trace::{Accepted, Proposed, Record};
 use arbiter_core::command::{Action, Cause};
-use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::ids::{IntentId, NodeId, PathId};
-use arbiter_core::policy::{Path, Policy, Route};
-use arbiter_core::verdict::{self, Freshness};
+use arbiter_core::policy::{Gateway, Path, Route};
 use arbiter_guarantees::Violation;
+use std::collections::BTreeSet;
 
 /// The age limit of what a node reports about its own tunnel: the longest sum of the report's age, the probes that must see the tunnel
 /// return, and the proposal.
@@ -65,120 +65,141 @@ fn returns_unseen(sim: &Sim, world: &World, gateway: usize, route: &Route) -> bo
     world.gateway(table, site) == Some(gateway) && world.way_back(table, site).is_some_and(is_cut_off)
 }
 
-/// Whether probes may have found a real loss on this path.
-fn has_lost_packets(record: &Record, proposed: &Proposed, route: &Route, path: &PathId) -> bool {
-    let lately_s = proposed.at_ms.saturating_sub(FORWARDED_OUTDATED_MS) / 1_000..=proposed.at_ms / 1_000;
-    let lost_s = proposed
-        .policy
-        .node_of_path(path)
-        .and_then(|node| record.lost_packets_s.get(&(node, site_of(route))));
-    lost_s.is_some_and(|seconds| seconds.range(lately_s).next().is_some())
+/// A move, with all that the record has about it.
+struct Move<'a> {
+    record: &'a Record,
+    id: IntentId,
+    cause: Cause,
+    proposed: &'a Proposed,
+    reports: Reports<'a>,
+    route: &'a Route,
+    /// The assigned path, if the route leaves that. It may also leave one to which somebody has moved it by hand.
+    left: Vec<Way<'a>>,
+    to: Way<'a>,
 }
 
-/// Whether the gateway's own report was outdated, so that a path counted as `Down` that had carried traffic for long. Does not count if the
-/// proposer or the gateway's process stood still.
-fn is_outdated(record: &Record, policy: &Policy, id: IntentId, evidence: &Evidence, left: &PathId) -> bool {
-    let owner = policy.path(left).and_then(|path| policy.gateway(path.gateway.as_ref()?));
-    let (Some(owner), Some(proposed)) = (owner, record.proposed.get(&id)) else { return false };
-    let (at_ms, by) = (proposed.at_ms, proposed.by);
-    let is_detached = evidence.instances.get(&owner.id).is_some_and(|facts| !facts.interface_attached);
-    let own_report = !is_detached && verdict::gateway(policy, evidence, owner).verdict != Verdict::Down;
-    let from_ms = at_ms.saturating_sub(OUTDATED_MS);
-    let stood_still = record
-        .halts
-        .iter()
-        .any(|(node, _, until_ms)| (*node == by || *node == owner.node) && *until_ms >= from_ms);
-    let since = record.carries_since(owner.node, at_ms);
-    own_report && !stood_still && since.is_some_and(|since_ms| since_ms < from_ms)
+/// A path with its gateway.
+#[derive(Clone, Copy)]
+struct Way<'a> {
+    path: &'a Path,
+    gateway: &'a Gateway,
 }
 
-/// A kernel that does not forward takes all paths of its gateway down, whichever of them has the probe.
-fn verdict_on(policy: &Policy, evidence: &Evidence, path: &Path) -> Verdict {
-    let node = path.gateway.as_ref().and_then(|id| policy.gateway(id)).map(|gateway| gateway.node);
-    let heard = node.filter(|node| verdict::freshness(policy, evidence, *node) == Freshness::Fresh);
-    let mut kernel = policy
-        .forwarding_probes_beside(path)
-        .filter_map(|it| evidence.nodes.get(&heard?)?.probes.get(&it.id));
-    if kernel.any(|fact| fact.state == Verdict::Down) {
-        return Verdict::Down;
+impl<'a> Way<'a> {
+    fn of(proposed: &'a Proposed, id: &PathId) -> Option<Self> {
+        let path = proposed.policy.path(id)?;
+        Some(Self { path, gateway: proposed.policy.gateway(path.gateway.as_ref()?)? })
     }
-    verdict::path(policy, evidence, path).verdict
-}
-
-fn is_revoked(proposed: &Proposed, path: &PathId) -> bool {
-    let gateway = proposed.policy.path(path).and_then(|path| path.gateway.as_ref());
-    gateway.is_some_and(|gateway| proposed.revoked.contains(gateway))
-}
-
-/// Whether the gateway of this path is `Down`.
-fn has_dead_gateway(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
-    let gateway = policy.path(path).and_then(|path| policy.gateway(path.gateway.as_ref()?));
-    gateway.is_some_and(|gateway| verdict::gateway(policy, evidence, gateway).verdict == Verdict::Down)
-}
-
-/// Whether the path may get no route. A stop in doubt can't be rolled back. And a restart closes the tunnels, until probes show otherwise.
-/// That excuses only a route that can't wait for them, because it leaves a dead gateway.
-fn is_closed(proposed: &Proposed, evidence: &Evidence, path: &PathId, cannot_wait: bool) -> bool {
-    let policy = &*proposed.policy;
-    let Some(path) = policy.path(path) else { return false };
-    let Some(gateway) = path.gateway.as_ref().and_then(|id| policy.gateway(id)) else { return false };
-
-    let is_restarted = proposed.restarting.as_ref() == Some(&gateway.instance);
-    proposed.about_to_stop.contains(&gateway.id)
-        || cannot_wait && is_restarted && verdict_on(policy, evidence, path) != Verdict::Up
 }
 
 pub fn check(record: &Record) -> Vec<Violation> {
-    let mut found = Vec::new();
-    for (id, accepted) in &record.accepted {
-        let Action::SetRoute { route, before, path, .. } = &accepted.action else { continue };
-        let Some(proposed) = record.proposed.get(id) else { continue };
+    let moves = record.accepted.iter().filter_map(|(id, accepted)| Move::of(record, *id, accepted));
+    let broken = moves.flat_map(|it| [it.leaves_without_reason(), it.goes_to_worse_path()]);
+    broken.flatten().map(|says| Violation::new("S4", says)).collect()
+}
+
+impl<'a> Move<'a> {
+    fn of(record: &'a Record, id: IntentId, accepted: &'a Accepted) -> Option<Self> {
+        let Action::SetRoute { route, before, path, .. } = &accepted.action else { return None };
+        let proposed = record.proposed.get(&id)?;
         let policy = &*proposed.policy;
-        let (Some(evidence), Some(route)) = (&accepted.evidence, policy.route(route)) else { continue };
         // The probes of an address say little without knowing where it is. T1 and T2 judge its moves by the packets.
         if policy.address_of(path).is_some() {
-            continue;
+            return None;
         }
-        let says_of = |path: &PathId| match is_revoked(proposed, path) {
-            true => Some(Verdict::Down),
-            false => policy.path(path).map(|path| verdict_on(policy, evidence, path)),
-        };
-        // The assigned path, if the route leaves that. It may also leave one to which somebody has moved it by hand.
+
+        let route = policy.route(route)?;
         let found_on =
             before.as_ref().and_then(|target| policy.path_by_target(route, target)).map(|it| &it.id);
-        let left: Vec<&PathId> = accepted.from.iter().chain(found_on).filter(|left| *left != path).collect();
-        if accepted.cause == Cause::Failover {
-            let down: Vec<_> = left.iter().filter(|left| says_of(left) == Some(Verdict::Down)).collect();
-            let loses_packets = left.iter().any(|left| {
-                says_of(left) == Some(Verdict::Up) && has_lost_packets(record, proposed, route, left)
-            });
-            if down.is_empty() && !loses_packets {
-                let says =
-                    format!("{id} takes {} off {left:?}, which its evidence doesn't call Down", route.id);
-                found.push(Violation::new("S4", says));
-            } else if !loses_packets
-                && down.iter().all(|left| {
-                    !is_revoked(proposed, left) && is_outdated(record, policy, *id, evidence, left)
-                })
-            {
-                let says = format!("{id} takes {} off {down:?}, which has long been working again", route.id);
-                found.push(Violation::new("S4", says));
-            }
-        }
-        let cannot_wait =
-            left.iter().any(|left| has_dead_gateway(policy, evidence, left) || is_revoked(proposed, left));
-        let is_open = |other: &PathId| !is_closed(proposed, evidence, other, cannot_wait);
-        let others = || route.paths.iter().filter(|other| *other != path && is_open(other));
-        let worse = says_of(path) == Some(Verdict::Down)
-            && others().any(|other| says_of(other).is_some_and(|verdict| verdict != Verdict::Down));
-        let moves = matches!(
-            accepted.cause,
-            Cause::Failover | Cause::Failback | Cause::UnknownGrace | Cause::BadLine
-        );
-        if worse && moves {
-            let says = format!("{id} moves {} onto {path}, which is Down, while another is not", route.id);
-            found.push(Violation::new("S4", says));
-        }
+        let left: BTreeSet<&PathId> =
+            accepted.from.iter().chain(found_on).filter(|left| *left != path).collect();
+        Some(Self {
+            record,
+            id,
+            cause: accepted.cause,
+            proposed,
+            reports: Reports { policy, evidence: accepted.evidence.as_deref()? },
+            route,
+            left: left.into_iter().filter_map(|left| Way::of(proposed, left)).collect(),
+            to: Way::of(proposed, path)?,
+        })
     }
-    found
+
+    fn leaves_without_reason(&self) -> Option<String> {
+        if self.cause != Cause::Failover || self.left.iter().any(|left| self.has_lost_packets(*left)) {
+            return None;
+        }
+
+        let (id, route) = (self.id, &self.route.id);
+        let left: Vec<&PathId> = self.left.iter().map(|left| &left.path.id).collect();
+        let down: Vec<_> =
+            self.left.iter().filter(|left| self.reported(**left) != Reported::NotDown).collect();
+        if down.is_empty() {
+            return Some(format!("{id} takes {route} off {left:?}, which its evidence doesn't call Down"));
+        }
+        let is_outdated = down.into_iter().all(|left| self.is_outdated(*left));
+        is_outdated.then(|| format!("{id} takes {route} off {left:?}, which has long been working again"))
+    }
+
+    fn goes_to_worse_path(&self) -> Option<String> {
+        let is_chosen =
+            matches!(self.cause, Cause::Failover | Cause::Failback | Cause::UnknownGrace | Cause::BadLine);
+        let mut ways = self.route.paths.iter().filter_map(|path| Way::of(self.proposed, path));
+        let is_worse = self.reported(self.to) == Reported::Down
+            && ways.any(|other| self.reported(other) == Reported::NotDown && !self.is_closed(other));
+
+        let (id, route, path) = (self.id, &self.route.id, &self.to.path.id);
+        (is_chosen && is_worse)
+            .then(|| format!("{id} moves {route} onto {path}, which is Down, while another is not"))
+    }
+
+    fn reported(&self, way: Way<'_>) -> Reported {
+        if self.is_revoked(way) { Reported::Down } else { self.reports.of_path(way.path, way.gateway) }
+    }
+
+    fn is_revoked(&self, way: Way<'_>) -> bool {
+        self.proposed.revoked.contains(&way.gateway.id)
+    }
+
+    /// Whether probes may have found a real loss on a path that is not `Down`, and whose node is heard.
+    fn has_lost_packets(&self, way: Way<'_>) -> bool {
+        let at_ms = self.proposed.at_ms;
+        let lately_s = at_ms.saturating_sub(FORWARDED_OUTDATED_MS) / 1_000..=at_ms / 1_000;
+        let lost_s = self.record.lost_packets_s.get(&(way.gateway.node, site_of(self.route)));
+
+        self.reports.fresh(way.gateway.node).is_some()
+            && self.reported(way) != Reported::Down
+            && lost_s.is_some_and(|seconds| seconds.range(lately_s).next().is_some())
+    }
+
+    /// Whether the gateway's own report was outdated, so that a path counted as `Down` that had carried traffic for long. Does not count if
+    /// the proposer or the gateway's process stood still.
+    fn is_outdated(&self, way: Way<'_>) -> bool {
+        let (Proposed { at_ms, by, .. }, gateway) = (self.proposed, way.gateway);
+        let instance = self.reports.evidence.instances.get(&gateway.id);
+        let is_own_report = !self.is_revoked(way)
+            && instance.is_none_or(|instance| instance.interface_attached)
+            && self.reports.of_gateway(gateway) == Reported::NotDown;
+
+        let from_ms = at_ms.saturating_sub(OUTDATED_MS);
+        let mut halts = self.record.halts.iter();
+        let stood_still =
+            halts.any(|(node, _, until_ms)| [*by, gateway.node].contains(node) && *until_ms >= from_ms);
+        let since = self.record.carries_since(gateway.node, *at_ms);
+        is_own_report && !stood_still && since.is_some_and(|since_ms| since_ms < from_ms)
+    }
+
+    /// Whether the path may get no route. A stop in doubt can't be rolled back. And a restart closes the tunnels, until probes show
+    /// otherwise. That excuses only a route that can't wait for them, because it leaves a dead gateway.
+    fn is_closed(&self, way: Way<'_>) -> bool {
+        let is_dead = |left: &Way<'_>| {
+            self.is_revoked(*left) || self.reports.of_gateway(left.gateway) != Reported::NotDown
+        };
+        let is_restarted = self.proposed.restarting.as_ref() == Some(&way.gateway.instance);
+
+        self.proposed.about_to_stop.contains(&way.gateway.id)
+            || is_restarted
+                && self.left.iter().any(is_dead)
+                && !self.reports.all_probes_pass(way.path, way.gateway)
+    }
 }

@@ -1,11 +1,11 @@
 //! S5: the cluster never stops two gateways at the same time. It stops no gateway that a majority can see (unless an operator asks for it),
 //! that has just replaced another one, or that could not be started again. L1 checks that no gateway stays stopped.
 
+use super::reported::Reports;
 use crate::cluster::trace::{Accepted, Record};
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::ids::{InstanceId, IntentId, NodeId};
 use arbiter_core::policy::Policy;
-use arbiter_core::verdict;
 use arbiter_guarantees::{Violation, two_stopped_at_once};
 use std::ops::RangeInclusive;
 
@@ -54,7 +54,7 @@ fn seen(record: &Record, stop: &Stop<'_>) -> Option<String> {
     let policy = &record.proposed.get(&id)?.policy;
     let (evidence, gateway) = (stop.accepted.evidence.as_ref()?, policy.machine_of_instance(instance)?);
     let asked = stop.accepted.cause == Cause::OperatorRestart;
-    (!asked && verdict::can_be_seen(policy, evidence, gateway))
+    (!asked && Reports { policy, evidence }.see(gateway))
         .then(|| format!("{id} stops {instance}, which its evidence can see"))
 }
 

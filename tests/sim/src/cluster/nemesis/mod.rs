@@ -2,8 +2,7 @@
 
 mod cloud;
 mod half_bad;
-pub(super) mod lasting;
-mod life;
+pub(super) mod life;
 mod members;
 mod names;
 mod network;
@@ -270,7 +269,7 @@ async fn until(looks: u32, apart_ms: u64, has_come: impl Fn() -> bool) -> bool {
     has_come()
 }
 
-fn others(sim: &Sim, node: NodeId) -> Vec<NodeId> {
+pub fn others(sim: &Sim, node: NodeId) -> Vec<NodeId> {
     sim.nodes().into_iter().filter(|other| *other != node).collect()
 }
 

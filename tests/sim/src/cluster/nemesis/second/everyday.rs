@@ -56,9 +56,7 @@ impl Scene {
 
         match site.routers {
             Routers::HaveOneTunnel => Some(Exemption::EverydayAddress),
-            Routers::Ping | Routers::SpeakBfd => {
-                (site.has_firewalls && !is_told).then_some(Exemption::EverydayFirewalls)
-            }
+            _ => (site.has_firewalls && !is_told).then_some(Exemption::EverydayFirewalls),
         }
     }
 

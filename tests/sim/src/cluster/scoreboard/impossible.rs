@@ -1,0 +1,105 @@
+//! Cells in which no planner can be right, each with its proof: a twin that looks alike to the nodes, and needs the opposite action.
+
+use super::cell::Cell;
+use super::play::{SETTLED_MS, play};
+use super::script::Routing;
+use super::setup::Setup;
+use crate::cluster::sim::Sim;
+use anyhow::ensure;
+use arbiter_core::evidence::{Evidence, NodeFacts};
+use arbiter_core::ids::NodeId;
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+/// When the nodes are asked what they see. By the first time all probes have decided, and at the last one the event still goes on.
+const ASKED_AFTER_MS: [u64; 5] = [15_000, 25_000, 35_000, 45_000, 55_000];
+
+pub struct Twins {
+    /// The route of the first subnet must leave in this cell,
+    pub leave: &'static str,
+    /// and must stay in this one.
+    pub stay: &'static str,
+}
+
+/// `docs/safety.md` describes each pair, and the step that tells its worlds apart.
+pub const IMPOSSIBLE: [Twins; 2] = [
+    Twins {
+        leave: "init/pings/gateway-dead/firewalls/idle/2",
+        stay: "init/pings/node-cut-off/firewalls/idle/2",
+    },
+    Twins {
+        leave: "init/static/link-loses-20/open/idle/2",
+        stay: "init/static/link-loses-20/firewalls/idle/2",
+    },
+];
+
+impl Twins {
+    pub fn prove(&self) -> anyhow::Result<()> {
+        let (leave, stay): (Cell, Cell) = (self.leave.parse()?, self.stay.parse()?);
+        ensure!(staying_loses(leave, Ordering::Greater)?, "a move does not help in {leave}");
+        ensure!(staying_loses(stay, Ordering::Less)?, "a move does no harm in {stay}");
+
+        let seed = leave.seed();
+        for (one, other) in sights(leave, seed)?.into_iter().zip(sights(stay, seed)?) {
+            ensure!(!one.is_empty(), "no majority works in {leave}");
+            ensure!(one == other, "the nodes can tell {leave} from {stay}:\n{one:#?}\n{other:#?}");
+        }
+        Ok(())
+    }
+}
+
+/// Whether a route that stays always loses more, or less, than one that moves.
+fn staying_loses(cell: Cell, wanted: Ordering) -> anyhow::Result<bool> {
+    let ends_ms = SETTLED_MS + cell.event.ends_ms();
+    let (subnets, ..) =
+        play(cell, &Setup::of(cell)?, cell.seed(), Routing::Static, async |run| run.until(ends_ms).await)?;
+
+    let mut moments = ASKED_AFTER_MS.into_iter().map(|after_ms| subnets[0].at(SETTLED_MS + after_ms));
+    Ok(moments.all(|moment| moment.lost.cmp(&moment.lost_elsewhere) == wanted))
+}
+
+/// What each node knows that hears a majority. No other one can move a route.
+type Sight = BTreeMap<NodeId, Vec<String>>;
+
+fn sights(cell: Cell, seed: u64) -> anyhow::Result<Vec<Sight>> {
+    let (.., sights) = play(cell, &Setup::of(cell)?, seed, Routing::Cluster, async |run| {
+        let mut sights = Vec::new();
+        for after_ms in ASKED_AFTER_MS {
+            run.until(SETTLED_MS + after_ms).await;
+            sights.push(sight(&run.sim).await);
+        }
+        sights
+    })?;
+    Ok(sights)
+}
+
+async fn sight(sim: &Sim) -> Sight {
+    let mut sight = Sight::new();
+    for node in sim.nodes() {
+        let Some(control) = sim.net.control(node) else { continue };
+        let snapshot = control.snapshot().await.ok().filter(|snapshot| snapshot.leader.is_some());
+        sight.extend(snapshot.map(|snapshot| (node, measurements(sim, &snapshot.evidence))));
+    }
+    sight
+}
+
+/// The results without their ages, which depend on chance.
+fn measurements(sim: &Sim, evidence: &Evidence) -> Vec<String> {
+    let is_fresh = |age_ms| age_ms <= sim.policy.timing.report_stale_after_ms;
+    let heard = evidence.nodes.iter().filter(|(_, facts)| facts.age_ms.is_some_and(is_fresh));
+    let of_nodes = heard.map(|(node, facts)| format!("node {node}: {}", results(facts)));
+    let of_instances = evidence
+        .instances
+        .iter()
+        .map(|(gateway, facts)| format!("{gateway}: {}, impaired: {}", facts.state, facts.impaired));
+    of_nodes.chain(of_instances).collect()
+}
+
+fn results(facts: &NodeFacts) -> String {
+    let probes: Vec<_> = facts.probes.iter().map(|(probe, fact)| (probe, fact.state)).collect();
+    let forwarded: Vec<_> =
+        facts.forwarded_probes.measured.iter().map(|it| (&it.key, it.outcome.reach)).collect();
+    let relayed: Vec<_> = facts.forwarded_probes.relayed.iter().map(|it| &it.key).collect();
+    let NodeFacts { link_pings, connections, used_paths, .. } = facts;
+    format!("{probes:?} {forwarded:?} {relayed:?} {link_pings:?} {connections:?} {used_paths:?}")
+}
