@@ -485,17 +485,23 @@ fn a_gateway_with_two_interfaces_keeps_the_one_that_most_routes_use() {
     assert!(said.contains("rtb-b4 points to eni-0, another interface of strongswan-1"), "{said}");
 }
 
+/// Both gateways have a secondary address. This one has an Elastic IP on it, and both routes.
+fn with_shared_address(holder: usize) -> Seen {
+    let mut seen = Seen::reference();
+    seen.tables[1 - holder].routes = vec![route(DATA_CENTRE, &format!("eni-a{}", holder + 1))];
+    for (interface, address) in seen.interfaces.iter_mut().zip(["172.16.1.50", "172.16.2.50"]) {
+        interface.secondary = vec![address.parse().unwrap()];
+    }
+
+    let private = seen.interfaces[holder].secondary[0];
+    let shared = VpcElasticIp { id: "eipalloc-f".into(), public: "203.0.113.7".into(), private };
+    seen.interfaces[holder].elastic_ips.push(shared);
+    seen
+}
+
 #[test]
 fn a_shared_address_is_suggested_and_written_if_it_is_named() {
-    let mut seen = Seen::reference();
-    seen.tables[0].routes = vec![route(DATA_CENTRE, "eni-a2")];
-    let [free, private] = ["172.16.1.50", "172.16.2.50"].map(|it| it.parse().unwrap());
-    (seen.interfaces[0].secondary, seen.interfaces[1].secondary) = (vec![free], vec![private]);
-    seen.interfaces[1].elastic_ips.push(VpcElasticIp {
-        id: "eipalloc-f".into(),
-        public: "203.0.113.7".into(),
-        private,
-    });
+    let seen = with_shared_address(1);
     let file = |named| {
         let mut found = seen.found(&Wanted::default())?;
         super::address::add(&mut found, &seen.interfaces, named).map(|()| cluster_toml(&found))
@@ -509,7 +515,7 @@ fn a_shared_address_is_suggested_and_written_if_it_is_named() {
     let policy = load(&filled(&text.replace("the name of the connection", "site"))).unwrap().config.policy;
     let address = policy.moves_with(&policy.routes[2]).unwrap();
     assert_eq!((address.destination(), address.paths[0].as_str()), ("eipalloc-f", "tunnel-2"));
-    assert_eq!(address.arrives_at(&"tunnel-1".into()).map(Into::into), Some(free));
+    assert_eq!(address.arrives_at(&"tunnel-1".into()).map(Into::into), Some(seen.interfaces[0].secondary[0]));
 }
 
 #[test]
@@ -664,14 +670,7 @@ fn the_scoreboard_has_the_files_of_init() {
 
 #[test]
 fn the_scoreboard_has_the_file_of_init_for_a_shared_address() {
-    let mut seen = Seen::reference();
-    seen.tables[1].routes = vec![route(DATA_CENTRE, "eni-a1")];
-    let [private, free] = ["172.16.1.50", "172.16.2.50"].map(|it| it.parse().unwrap());
-    (seen.interfaces[0].secondary, seen.interfaces[1].secondary) = (vec![private], vec![free]);
-    let shared = VpcElasticIp { id: "eipalloc-f".into(), public: "203.0.113.7".into(), private };
-    seen.interfaces[0].elastic_ips.push(shared);
-
-    let text = written_by_init(seen, |found, seen| {
+    let text = written_by_init(with_shared_address(0), |found, seen| {
         super::address::add(found, &seen.interfaces, Some("eipalloc-f")).unwrap();
         let far_ends = vec!["169.254.100.1".parse().unwrap()];
         let supplied =

@@ -173,8 +173,8 @@ async fn play_twice(lab: &Lab, event: Event) -> anyhow::Result<Played> {
     super::prepare(lab).await?;
     ensure!(as_admin(lab, ALLOW_RESTARTS).await?.success(), "the policy can't be edited");
     lab.edit(|world| {
-        (world.timings.force_stop_ms, world.timings.boot_ms) =
-            (INSTANCE_CHANGES_IN_MS, INSTANCE_CHANGES_IN_MS);
+        world.timings.force_stop_ms = INSTANCE_CHANGES_IN_MS;
+        world.timings.boot_ms = INSTANCE_CHANGES_IN_MS;
         Ok(())
     })?;
     say("Waiting until the cluster is no longer new");
