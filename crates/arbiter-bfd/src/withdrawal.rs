@@ -193,7 +193,7 @@ impl<'a> WithdrawalInputs<'a> {
 
     fn doubts_any(&self, paths: &[PathId]) -> bool {
         let mut judged = paths.iter().filter_map(|id| self.paths.get(id));
-        self.state.distrusts_any(paths) || judged.any(|path| path.assessed.is_in_doubt())
+        self.state.distrusts_any(paths) || judged.any(Judgement::is_in_doubt)
     }
 
     /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is unreachable may send them here on a detour.

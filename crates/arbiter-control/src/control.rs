@@ -35,6 +35,7 @@ pub(crate) enum Message {
     Ending(Ending, oneshot::Sender<()>),
     Notice(Option<Notice>),
     Detour(Detour),
+    Follower,
     Traffic(BTreeMap<PathId, Carries>),
     ForwardedProbes(forwarded::Results, oneshot::Sender<bool>),
     Connections(Sample<MonoMs>),
@@ -133,6 +134,11 @@ impl Control {
     /// Lets this node's reports say how its gateway uses others. Returns false if the mailbox is full.
     pub fn report_detour(&self, detour: Detour) -> bool {
         self.mailbox.try_send(Message::Detour(detour)).is_ok()
+    }
+
+    /// Lets this node's reports say that a cluster at the site follows this one. A lost message does not matter, because that asks again.
+    pub fn report_follower(&self) -> bool {
+        self.mailbox.try_send(Message::Follower).is_ok()
     }
 
     /// Lets this node's reports say what its gateway's tunnels carry. A lost message does not matter, because the next one is newer.

@@ -15,7 +15,8 @@ const NAMED: usize = 3;
 
 #[derive(Debug)]
 pub struct NextFailure {
-    /// Whether a failover would follow the loss of any one node or path. `None` while a measurement that decides it is due.
+    /// Whether a failover would follow the loss of any one node or path. `None` while a measurement that decides it is due, or if
+    /// it depends on routers that can't be signalled.
     pub is_survived: Option<bool>,
     /// The text for operators.
     pub description: String,
@@ -44,10 +45,12 @@ impl NextFailure {
         let seems_survived =
             denied.is_none() && yielded.is_none() && last_paths.is_empty() && heard > majority_of(voters);
         let awaited = awaited_results(snapshot);
-        let is_survived = (!seems_survived || awaited.is_none()).then_some(seems_survived);
+        let untold = untold_routes(snapshot);
+        let is_survived =
+            (!seems_survived || awaited.is_none() && untold.is_none()).then_some(seems_survived);
 
         let mut sentences: Vec<String> =
-            denied.into_iter().chain(yielded).chain(last_paths).chain(awaited).collect();
+            denied.into_iter().chain(yielded).chain(last_paths).chain(awaited).chain(untold).collect();
         sentences.extend(untested_standbys(snapshot));
         sentences.push(voters_left(voters, heard));
         Self { is_survived, description: sentences.join("; ") }
@@ -66,6 +69,20 @@ fn awaited_results(snapshot: &Snapshot) -> Option<String> {
     let paths: Vec<&str> = pending.map(|(path, _)| path.as_str()).collect();
     (!paths.is_empty())
         .then(|| format!("the probes of {} have no result yet", name_list(paths.into_iter(), NAMED)))
+}
+
+/// The forwarded probes of these routes can't show what the site does when a tunnel dies.
+fn untold_routes(snapshot: &Snapshot) -> Option<String> {
+    let plan = &snapshot.plan;
+    let probed =
+        snapshot.state.assignments.iter().filter(|(route, at)| plan.assessment(route, &at.path).is_some());
+    let untold: Vec<&str> =
+        probed.filter(|(route, _)| plan.groups.is_untold(route)).map(|(route, _)| route.as_str()).collect();
+
+    (!untold.is_empty()).then(|| {
+        let routes = name_list(untold.into_iter(), NAMED);
+        format!("without BFD or BGP, a failover of {routes} works only if the site's routers leave a dead tunnel by themselves")
+    })
 }
 
 fn untested_standbys(snapshot: &Snapshot) -> impl Iterator<Item = String> {

@@ -87,6 +87,7 @@ pub(crate) struct Observed {
     pub detour: Detour,
     /// What this node's gateway carries, for its reports.
     pub traffic: BTreeMap<PathId, Carries>,
+    pub has_follower: bool,
     pub forwarded_probes: forwarded::Results,
     pub connections: Sample<MonoMs>,
     /// The policy version that the current probes and reads belong to.
@@ -123,6 +124,7 @@ impl Observed {
             notice: None,
             detour: Detour::default(),
             traffic: BTreeMap::new(),
+            has_follower: false,
             forwarded_probes: forwarded::Results::default(),
             connections: Sample::default(),
             followed_version: None,
@@ -332,6 +334,7 @@ impl Observed {
             notice: self.notice,
             detour: self.detour.clone(),
             traffic: self.traffic.clone(),
+            has_follower: self.has_follower,
             forwarded_probes: self.forwarded_probes.clone(),
             connections: self.reported_connections(now),
             describe_ok_age_ms: self.provider.answer_age_ms(now),

@@ -46,7 +46,7 @@ pub(crate) fn evidence_for_ms(intent: &Intent, plan: &Plan, policy: &Policy) -> 
     match (&intent.action, intent.cause) {
         (Action::SetRoute { before: Some(before), route, .. }, Cause::Failover) => policy
             .route(route)
-            .and_then(|route| plan.failing_for_ms(policy, route, &policy.path_by_target(route, before)?.id))
+            .and_then(|route| plan.failing_for_ms(&route.id, &policy.path_by_target(route, before)?.id))
             .unwrap_or(0),
         _ => 0,
     }

@@ -150,7 +150,7 @@ impl DetourInputs<'_> {
         let policy = &self.state.policy;
         let other = |path: &PathId| {
             let gateway = policy.path(path)?.gateway.as_ref().filter(|id| **id != self.gateway.id)?;
-            let is_in_doubt = self.paths.get(path).is_some_and(|judgement| judgement.assessed.is_in_doubt());
+            let is_in_doubt = self.paths.get(path).is_some_and(Judgement::is_in_doubt);
             let path = self.paths.get(path).map_or(Verdict::Unknown, |judgement| judgement.verdict);
             let way = [path, self.links.get(gateway).copied().unwrap_or_default()];
             let is_good = way == [Verdict::Up; 2] && !is_in_doubt && !self.state.is_drained(gateway);

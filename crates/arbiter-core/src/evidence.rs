@@ -5,7 +5,6 @@
 
 use crate::bgp_exchange::RouterSignal;
 use crate::connections::Sample;
-use crate::destination::Destination;
 use crate::follow::Heard;
 use crate::forwarded;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
@@ -18,6 +17,7 @@ use crate::time::{UnixMs, Utc};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::Ipv4Addr;
 
 /// How long after the end of a call the provider may still show the old state: its reads are eventually consistent.
 pub const READ_STALENESS_MS: u64 = 2_000;
@@ -135,9 +135,12 @@ pub struct NodeFacts {
     /// Its gateway's paths into which users' packets go. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub used_paths: BTreeSet<PathId>,
-    /// The gateway through which it sends the packets for each destination. The log does not have this either.
+    /// A host to which its gateway masquerades connections. The log does not have this either.
     #[serde(skip)]
-    pub detours: BTreeMap<Destination, GatewayId>,
+    pub masquerades_to: Option<Ipv4Addr>,
+    /// Another cluster has followed this one through it. Nor does the log have this.
+    #[serde(skip)]
+    pub has_follower: bool,
 }
 
 /// The state of an instance, as the provider reports it.
@@ -351,7 +354,8 @@ impl Evidence {
             facts.forwarded_probes.restrict(|path| subjects.contains(&Subject::Path(path.clone())));
             facts.connections = facts.connections.logged();
             facts.used_paths.clear();
-            facts.detours.clear();
+            facts.masquerades_to = None;
+            facts.has_follower = false;
             (*id, facts)
         });
         let instances = self.instances.iter().filter(|(id, _)| relevant.contains(id));

@@ -45,6 +45,7 @@ pub mod retired;
 pub mod return_path;
 pub mod route_table;
 pub mod rules;
+pub mod select;
 pub mod selection;
 mod shared;
 pub mod state;

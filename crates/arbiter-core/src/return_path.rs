@@ -79,6 +79,19 @@ pub fn can_tell(policy: &Policy, path: &PathId) -> Result<(), Untold> {
     Ok(())
 }
 
+/// Whether the gateway of a path can tell its router, and that router has ever had a session. A policy may offer BFD to one that lacks it.
+pub(crate) fn is_signalled(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
+    let subject = Subject::Path(path.clone());
+    let is_unanswered = |session: &Probe| {
+        let mut facts =
+            session.observers.iter().filter_map(|node| evidence.nodes.get(node)?.probes.get(&session.id));
+        facts.any(|fact| fact.unproven)
+    };
+
+    let mut sessions = policy.probes_of(&subject).filter(|probe| probe.kind.is_session());
+    can_tell(policy, path).is_ok() && !sessions.all(is_unanswered)
+}
+
 /// Whether a route is away from its first path, and lacks the BGP session that would draw its answers there. BFD is no substitute: the
 /// static routes of many routers ignore it.
 pub(crate) fn is_unannounced(policy: &Policy, evidence: &Evidence, route: &Route, used: &PathId) -> bool {

@@ -144,8 +144,14 @@ rules! {
         "A route leaves a degraded link for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
     "choose.spares-full-line":
         "No route leaves a degraded link for a full one, or returns to one from a flawless line."
-    "choose.blip-on-detour":
-        "More than ten routes wait 2 s before they leave a failing path, if a detour carries them all."
+    "choose.rejoins-replies":
+        "After a failover, a route returns as soon as its path works and the site replies through it, unless the replies get back anyway."
+    "choose.as-a-group":
+        "Routes whose replies can only move together have the same faults, so none leaves the others for one."
+    "choose.behind-nat":
+        "Behind NAT, a route leaves the failing path of a living gateway after 3 s, and returns only if an operator asks for it."
+    "choose.silence-is-no-fault":
+        "A route stays on an `Unknown` path while the pings of another gateway pass it, unless the site has left that path."
     "choose.with-the-answers":
         "Among paths that are `Up`, a route goes to the one through which the site answers, even if its line is worse."
     "choose.shared-fault":

@@ -127,9 +127,9 @@ impl Judgement {
         self.viability == Viability::Failing && self.failing.is_some()
     }
 
-    /// Whether only its probes are lost, and not for long.
-    pub(crate) fn may_be_a_blip(&self) -> bool {
-        self.has_lost_probe() && self.for_ms < BLIP_MS
+    /// Whether planned work must keep off the path: its link is degraded, it has a fault, or its probes have yet to show that it has none.
+    pub fn is_in_doubt(&self) -> bool {
+        self.grade == Grade::Bad || self.assessed.fault().is_some() || self.assessed.is_pending()
     }
 
     pub(crate) const fn new(viability: Viability, for_ms: u64, reasons: Vec<String>) -> Self {

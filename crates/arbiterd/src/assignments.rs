@@ -38,12 +38,24 @@ pub(crate) struct AssignmentsService {
     consensus: Arc<dyn Consensus>,
     state: watch::Receiver<Arc<ClusterState>>,
     streams: Arc<Semaphore>,
+    /// Called for each new stream.
+    note_follower: Box<dyn Fn() + Send + Sync>,
 }
 
 impl AssignmentsService {
-    pub fn new(me: &str, consensus: Arc<dyn Consensus>) -> Self {
+    pub fn new(
+        me: &str,
+        consensus: Arc<dyn Consensus>,
+        note_follower: impl Fn() + Send + Sync + 'static,
+    ) -> Self {
         let state = consensus.state();
-        Self { me: me.to_owned(), consensus, state, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+        Self {
+            me: me.to_owned(),
+            consensus,
+            state,
+            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+            note_follower: Box::new(note_follower),
+        }
     }
 }
 
@@ -63,6 +75,8 @@ impl Assignments for AssignmentsService {
         let full = |_| Status::resource_exhausted(format!("this node already has {STREAMS_MAX} followers"));
         let permit = Arc::clone(&self.streams).try_acquire_owned().map_err(full)?;
         tracing::debug!(follower, "a node follows this cluster");
+        (self.note_follower)();
+
         let (messages, stream) = mpsc::channel(UNREAD_MAX);
         let publisher = Publisher {
             me: self.me.clone(),

@@ -261,7 +261,10 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         status_port::start(&tasks, http, source, lease_ms);
     }
     let reports = ReportService::new(control.clone(), raft.clone(), codec);
-    let assignments = AssignmentsService::new(&local.name, consensus);
+    let followed = control.clone();
+    let assignments = AssignmentsService::new(&local.name, consensus, move || {
+        followed.report_follower();
+    });
     let node_ips = NodeAddresses::at(local.peers.values().map(String::as_str), &tasks);
     tasks.keep("addresses of members", (node_ips.clone(), raft.view()), |(ips, view)| ips.follow(view));
     let hand = backend.service(raft.state()).map(HandServer::new);

@@ -64,6 +64,7 @@ impl Arbiter {
                 self.observed.detour = detour;
                 self.observed.report_soon();
             }
+            Message::Follower => self.observed.has_follower = true,
             Message::Traffic(traffic) => self.observed.traffic = traffic,
             Message::Connections(sample) => self.observed.connections = sample,
             Message::SharedPairs(reply) => answer(reply, self.observed.shared_pairs()),

@@ -1,7 +1,7 @@
 //! The kinds of evidence, in their order.
 
 use super::forwarded_probes::Assessor;
-use super::{connections, link_pings, route_probes, silent_node, silent_site};
+use super::{connections, link_pings, replies, route_probes, silent_node, silent_site, whole_path};
 use crate::evidence::Evidence;
 use crate::ids::PathId;
 use crate::state::ClusterState;
@@ -18,6 +18,10 @@ pub fn assess(
 ) {
     let probes = Assessor::of(state, evidence, paths);
     let mut all = probes.as_ref().map(Assessor::assess).unwrap_or_default();
+    if let Some(probes) = &probes {
+        whole_path::add(&mut all, probes);
+        replies::add(&mut all, probes);
+    }
     link_pings::add(&mut all, state, evidence, paths);
     route_probes::add(&mut all, state, evidence, paths, now);
     connections::add(&mut all, state, evidence, paths, now);

@@ -1,5 +1,6 @@
 //! What the forwarded probes of all gateways say about each route and path.
 
+use super::comparison::Comparison;
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
 use crate::forwarded::{
@@ -66,7 +67,7 @@ impl<'a> Assessor<'a> {
         for (route, keys) in self.probed_routes() {
             for path in &route.paths {
                 if let Some(assessment) = self.of_route(route, path, keys) {
-                    all.entry(path.clone()).or_default().insert(self.policy, route, assessment);
+                    all.entry(path.clone()).or_default().routes.insert(route.id.clone(), assessment);
                 }
             }
         }
@@ -106,7 +107,7 @@ impl<'a> Assessor<'a> {
     }
 
     /// What has ever passed from this source to this host, or to a far end. So a new instance is held to the standard of the others.
-    fn best_on_any_path(&self, key: &ProbeKey, keys: &BTreeSet<ProbeKey>) -> Reach {
+    pub fn best_on_any_path(&self, key: &ProbeKey, keys: &BTreeSet<ProbeKey>) -> Reach {
         let host = |key: &ProbeKey| self.policy.is_probed_host(key.target).then_some(key.target);
         let alike = keys.iter().filter(|other| other.source == key.source && host(other) == host(key));
         alike.fold(Reach::default(), |best, other| best | self.baseline.of(other))
@@ -145,9 +146,14 @@ impl<'a> Assessor<'a> {
             _ => outcome.expected,
         };
         let silent = |for_ms| Assessment::Unmeasured(Gap::HostSilent { host: key.target, for_ms });
-        match outcome.reach.delivered.loss(expected & outcome.reach.forwarded) {
+        let loss = outcome.reach.delivered.loss(expected & outcome.reach.forwarded);
+        let comparison = loss.map_or(Comparison::Differs, |_| self.compare_paths(route, result));
+        match loss {
             None if !outcome.reach.delivered.is_empty() => passes(None),
             _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
+            Some(_) if comparison == Comparison::Alike => silent(None),
+            Some(_) if comparison == Comparison::Due && !is_host => Assessment::Unmeasured(Gap::Pending),
+            Some(_) if self.may_be_dead_target(result) => silent(None),
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
             Some(_) if self.returns_on_full_line(route, result) => {
                 Assessment::Unmeasured(Gap::NoReply { is_in_use })
@@ -247,7 +253,7 @@ impl<'a> Assessor<'a> {
         route.paths.iter().all(|path| self.up_ms(path) >= Some(needed_ms))
     }
 
-    fn up_ms(&self, path: &PathId) -> Option<u64> {
+    pub fn up_ms(&self, path: &PathId) -> Option<u64> {
         self.paths.get(path).filter(|judged| judged.verdict == Verdict::Up).map(|judged| judged.for_ms)
     }
 

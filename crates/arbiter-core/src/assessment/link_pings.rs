@@ -45,7 +45,7 @@ pub(super) fn add(
         };
         for route in policy.routes.iter().filter(|route| route.paths.contains(path)) {
             if assessed.routes.get(&route.id).and_then(Assessment::fault).is_none() {
-                assessed.insert(policy, route, assessment.clone());
+                assessed.routes.insert(route.id.clone(), assessment.clone());
             }
         }
     }

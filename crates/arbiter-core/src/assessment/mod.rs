@@ -10,17 +10,21 @@
 //! ```
 
 mod assess;
+mod comparison;
 mod connections;
 pub(crate) mod directions;
 mod forwarded_probes;
 mod link_pings;
+mod replies;
 mod result;
 mod route_probes;
 mod silent_node;
 mod silent_site;
+mod whole_path;
 
 pub use assess::assess;
 pub(crate) use result::FIRST_RESULTS_MS;
 pub use result::{
-    Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Source, Suspicion,
+    Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Replies, Source,
+    Suspicion,
 };

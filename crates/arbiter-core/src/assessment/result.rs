@@ -3,8 +3,6 @@
 use crate::connections::Pair;
 use crate::forwarded::Loss;
 use crate::ids::{PathId, ProbeId, RouteId};
-use crate::policy::{Policy, Route};
-use crate::return_path;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -162,6 +160,26 @@ impl Assessment {
     }
 }
 
+/// How the site answers the probes from a route's subnets through one path, the least first. A route need not use that path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Replies {
+    /// Some packet that has been answered before is not.
+    Missing,
+    /// The probes end at the router, and that sends its replies through this path.
+    OfRouter,
+    /// A host's replies return through another path, so no firewall drops them.
+    Relayed,
+    /// A host's replies return through this path.
+    OfHost,
+}
+
+impl Replies {
+    /// Whether users would get their replies, too.
+    pub fn reach_users(self) -> bool {
+        self >= Self::Relayed
+    }
+}
+
 /// A route's probe can't tell a faulty path from a dead host. Only a move to another path can.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Suspicion {
@@ -243,8 +261,8 @@ pub struct Assessments {
     pub carries: Option<bool>,
     /// Its node is silent, and the site still sends the return traffic of these routes through it.
     pub keeps_return_traffic: BTreeSet<RouteId>,
-    /// The worst fault of a route whose return traffic leaves this path only when all routes have.
-    shared_fault: Option<Fault>,
+    /// Only for a path that is `Up`, and only for the routes that are probed.
+    pub replies: BTreeMap<RouteId, Replies>,
 }
 
 impl Assessments {
@@ -255,25 +273,8 @@ impl Assessments {
         lost_anyway: BTreeSet::new(),
         carries: None,
         keeps_return_traffic: BTreeSet::new(),
-        shared_fault: None,
+        replies: BTreeMap::new(),
     };
-
-    pub(super) fn insert(&mut self, policy: &Policy, route: &Route, assessment: Assessment) {
-        let needs_withdrawal = |fault: &&Fault| {
-            route.paths.first() == Some(&fault.path)
-                && return_path::shares_way_back(policy, route)
-                && return_path::can_tell(policy, &fault.path).is_ok()
-        };
-        self.shared_fault =
-            self.shared_fault.take().max(assessment.fault().filter(needs_withdrawal).cloned());
-        self.routes.insert(route.id.clone(), assessment);
-    }
-
-    /// Why this route should not use the path: its own fault, or that of a route whose return traffic it would keep here.
-    pub fn against(&self, policy: &Policy, route: &Route) -> Option<&Fault> {
-        let shared = self.shared_fault.as_ref().filter(|_| return_path::shares_way_back(policy, route));
-        self.routes.get(&route.id).and_then(Assessment::fault).max(shared)
-    }
 
     /// The worst fault of any route.
     pub fn fault(&self) -> Option<&Fault> {
@@ -290,11 +291,6 @@ impl Assessments {
 
     pub fn loses_link_pings(&self) -> bool {
         self.fault().is_some_and(|fault| fault.source == Source::LinkPings)
-    }
-
-    /// Whether planned work must keep off the path: it has a fault, or its probes have yet to show that it has none.
-    pub fn is_in_doubt(&self) -> bool {
-        self.fault().is_some() || self.is_pending()
     }
 
     pub fn is_pending(&self) -> bool {

@@ -2,12 +2,14 @@
 //! replies have ceased with a failover.
 
 use super::result::{Assessment, ByPath, Connections, Failure, Fault, Gap, Place, Source};
+use crate::command::Cause;
 use crate::evidence::Evidence;
 use crate::forwarded::{Loss, far_end_probe, loss_of, sources};
 use crate::ids::PathId;
 use crate::policy::Route;
-use crate::state::ClusterState;
+use crate::state::{Assignment, ClusterState};
 use crate::time::LogMs;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub(super) fn add(all: &mut ByPath, state: &ClusterState, evidence: &Evidence, now: LogMs) {
@@ -22,7 +24,7 @@ pub(super) fn add(all: &mut ByPath, state: &ClusterState, evidence: &Evidence, n
     }
 
     for (route, fault) in faults {
-        all.entry(fault.path.clone()).or_default().insert(policy, route, Assessment::Fails(fault));
+        all.entry(fault.path.clone()).or_default().routes.insert(route.id.clone(), Assessment::Fails(fault));
     }
 }
 
@@ -55,7 +57,7 @@ fn since_failover(
     now: LogMs,
 ) -> Option<Fault> {
     let policy = &*state.policy;
-    let assignment = state.assignments.get(&route.id).filter(|it| it.has_left_a_loss())?;
+    let assignment = state.assignments.get(&route.id).filter(|last| last.cause == Some(Cause::Failover))?;
     let (path, arrived_ms) = (&assignment.path, now.since_ms(assignment.called()));
     let assessed = all.get(path)?;
 
@@ -77,13 +79,31 @@ fn since_failover(
         let assessment = all.get(path).and_then(|assessed| assessed.routes.get(&route.id));
         assessment.is_some_and(|assessment| *assessment != Assessment::Unmeasured(Gap::NoResult))
     };
-    let least =
-        assignment.losses.iter().filter(|(path, _)| is_measured(path)).map(|(_, loss)| *loss).min()?;
+    let least = losses_left(state, route, assignment)?
+        .iter()
+        .filter(|(path, _)| is_measured(path))
+        .map(|(_, loss)| *loss)
+        .min()?;
     let loss = loss_of(state, evidence, route, path).filter(|loss| *loss > least)?;
 
     let source = Source::ForwardedProbe { source: sources(policy, route).next()?, target };
     let fault = Fault { loss, place: Place::Beyond, source, path: path.clone(), for_ms, age_ms: 0 };
     (!fault.began_after_arrival(arrived_ms)).then_some(fault)
+}
+
+/// `None` unless some probes still passed. A route that has left for the fault of others goes by what one of these has lost.
+fn losses_left<'a>(
+    state: &'a ClusterState,
+    route: &Route,
+    own: &'a Assignment,
+) -> Option<&'a BTreeMap<PathId, Loss>> {
+    let siblings = state.policy.routes.iter().filter(|other| other.paths == route.paths);
+    let mut left_with_it = siblings
+        .filter_map(|other| state.assignments.get(&other.id))
+        .filter(|other| other.path == own.path && other.since <= own.since && other.has_left_a_loss());
+
+    let measured = if own.losses.is_empty() { left_with_it.next()? } else { own };
+    measured.has_left_a_loss().then_some(&measured.losses)
 }
 
 /// Whether a route to the same destination is probed on another path. Those probes decide, within seconds: either the host answers them,

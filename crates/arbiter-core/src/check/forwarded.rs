@@ -5,6 +5,7 @@ use crate::forwarded::{Measurement, Packets, ProbeKey, Reach, Role, sources};
 use crate::ids::PathId;
 use crate::policy::Route;
 use crate::return_path;
+use std::collections::BTreeSet;
 
 impl<'a> Observed<'a> {
     fn measurements(&self, path: &PathId) -> impl Iterator<Item = &'a Measurement> {
@@ -50,13 +51,21 @@ impl<'a> Observed<'a> {
     }
 
     pub fn loses_forwarded_probes(&self, route: &Route, path: &PathId) -> bool {
-        let lacks_replies = |result: &Measurement| {
-            let outcome = result.outcome;
-            let are_due =
-                outcome.role == Role::InUse || !(outcome.expected | outcome.reach.returned).is_empty();
-            are_due && self.misses(route, result, |reach| reach.delivered)
-        };
-        self.drops_requests(route, path) || self.measurements_for(route, path).into_iter().any(lacks_replies)
+        let mut own = self.measurements_for(route, path).into_iter();
+        self.drops_requests(route, path) || own.any(|result| self.misses_due_replies(route, result))
+    }
+
+    fn misses_due_replies(&self, route: &Route, result: &Measurement) -> bool {
+        let outcome = result.outcome;
+        let are_due = outcome.role == Role::InUse || !(outcome.expected | outcome.reach.returned).is_empty();
+        are_due && self.misses(route, result, |reach| reach.delivered)
+    }
+
+    pub fn loses_probes_of_several_subnets(&self, route: &Route, path: &PathId) -> bool {
+        let lost = self.measurements(path).filter(|result| {
+            self.misses(route, result, |reach| reach.forwarded) || self.misses_due_replies(route, result)
+        });
+        lost.map(|result| result.key.source).collect::<BTreeSet<_>>().len() > 1
     }
 
     /// Whether some packet of the route's probes has had no reply through this path.
@@ -64,6 +73,10 @@ impl<'a> Observed<'a> {
         self.measurements_for(route, path)
             .into_iter()
             .any(|result| result.outcome.reach.delivered != Packets::ALL)
+    }
+
+    pub fn delivers_replies(&self, path: &PathId) -> bool {
+        self.measurements(path).any(|result| !result.outcome.reach.delivered.is_empty())
     }
 
     /// Whether no packet of some probe has had one.

@@ -113,7 +113,9 @@ impl<'a> Case<'a> {
     }
 
     fn failover(&self, from: &Path) -> Result<(), String> {
-        if self.observed.loses_forwarded_probes(self.route, &from.id) && self.observed.path_is_up(from, 0) {
+        let has_fault = self.observed.loses_forwarded_probes(self.route, &from.id)
+            || self.observed.loses_probes_of_several_subnets(self.route, &from.id);
+        if has_fault && self.observed.path_is_up(from, 0) {
             let is_last_resort = self.observed.lacks_all_replies(self.route, &from.id)
                 && self.observed.path_stays_unknown(self.to);
             return if is_last_resort { Ok(()) } else { self.can_take() };
@@ -237,7 +239,11 @@ impl<'a> Case<'a> {
             Cause::TakenBack => self.taken_back(),
             Cause::Rescue => self.rescue(),
             Cause::BadLine => self.bad_line().and_then(|()| self.may_try_again()),
-            Cause::Failback => self.failback().and_then(|()| self.may_try_again()),
+            Cause::Failback if self.rejoins_replies() => self.failback(RETURNS_TO_ANSWERS_MS),
+            Cause::Failback => {
+                let longest_ms = if self.has_answers_there() { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
+                self.failback(longest_ms).and_then(|()| self.may_try_again())
+            }
             Cause::Follow => self.follow(),
             Cause::Switchover => self.asked(self.state.switched(&self.route.id), "switched"),
             Cause::Pin => {
@@ -321,7 +327,7 @@ impl<'a> Case<'a> {
         })
     }
 
-    fn failback(&self) -> Result<(), String> {
+    fn failback(&self, longest_ms: u64) -> Result<(), String> {
         require(!self.observed.policy.manual_failback, || "the policy forbids failbacks".to_owned())?;
         let from = self.moves()?;
         let listed = |path: &Path| self.route.paths.iter().position(|id| *id == path.id);
@@ -330,8 +336,14 @@ impl<'a> Case<'a> {
         require(rank(self.to) < rank(from), || format!("{} is not preferred to {}", self.to.id, from.id))?;
         self.is_not_held(from)?;
         self.not_drained()?;
-        let longest_ms = if self.has_answers_there() { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
         self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
+    }
+
+    /// Whether the route has failed over, and forwarded probes get their replies through the new path.
+    fn rejoins_replies(&self) -> bool {
+        let cause = self.assigned.and_then(|assigned| assigned.cause);
+        matches!(cause, Some(Cause::Failover | Cause::UnknownGrace))
+            && self.observed.delivers_replies(&self.to.id)
     }
 
     /// Whether the site answers through the new path already.

@@ -6,7 +6,8 @@ use crate::evidence::Verdict;
 use crate::follow::Preference;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
-use crate::policy::{Policy, Route, Target};
+use crate::policy::{Route, Target};
+use crate::select::{Groups, Hold};
 use crate::state::ClusterState;
 use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{Judgement, Viability};
@@ -65,8 +66,8 @@ pub struct Trials {
     /// The results of moves that are kept, and the baseline by which later ones are judged.
     pub results: Vec<Record>,
     /// The routes that have arrived, and whose trial may still be rolled back.
-    pub(super) awaited: BTreeSet<RouteId>,
-    pub(super) ways_back: BTreeMap<RouteId, Choice>,
+    pub(crate) awaited: BTreeSet<RouteId>,
+    pub(crate) ways_back: BTreeMap<RouteId, Choice>,
     /// Time alone may lead to a result, or to a move.
     pub(super) are_waiting: bool,
 }
@@ -94,10 +95,9 @@ pub struct Plan {
     /// The verdict on each gateway and restartable witness.
     pub gateways: BTreeMap<GatewayId, Judgement>,
     pub paths: BTreeMap<PathId, Judgement>,
-    /// The paths that still have routes which prefer them. So the site's answers take them.
-    pub kept_homes: BTreeSet<PathId>,
-    /// The paths that have only just failed, and whose routes sit that out on a detour.
-    pub blips: BTreeSet<PathId>,
+    pub groups: Groups,
+    /// For each route that stays: the paths that it has a reason to want, and what keeps it away.
+    pub holds: BTreeMap<RouteId, Vec<(PathId, Hold)>>,
     pub alarms: Vec<Alarm>,
 }
 
@@ -120,40 +120,32 @@ impl Plan {
         self.paths.get(path).map_or(Viability::Dead, |judgement| judgement.viability)
     }
 
-    /// Why the routes of a failed path wait a moment before they come to one that works.
-    pub(super) fn wait_before_leaving(&self, failed: &PathId, to: &Judgement) -> Option<&'static str> {
-        if self.blips.contains(failed) {
-            return Some("a detour carries the traffic, and the fault may be a blip");
-        }
-        to.shares_fault_of(self.paths.get(failed)?).then_some("it may have the same fault")
+    /// What keeps a route away from a path that it has a reason to want.
+    pub fn hold(&self, route: &RouteId, path: &PathId) -> Option<&Hold> {
+        self.holds_of(route).find(|(held, _)| held == path).map(|(_, hold)| hold)
+    }
+
+    pub(super) fn holds_of(&self, route: &RouteId) -> impl Iterator<Item = &(PathId, Hold)> {
+        self.holds.get(route).into_iter().flatten()
     }
 
     pub fn assessment(&self, route: &RouteId, path: &PathId) -> Option<&Assessment> {
         self.paths.get(path)?.assessed.routes.get(route)
     }
 
-    /// The fault for which a route is worse off on this path than on the other one.
-    pub fn fault_beyond(
-        &self,
-        policy: &Policy,
-        route: &Route,
-        path: &PathId,
-        other: &PathId,
-    ) -> Option<&Fault> {
-        let own = |id: &PathId| self.assessment(&route.id, id)?.fault();
-        let with_shared = |id: &PathId| self.paths.get(id)?.assessed.against(policy, route);
-        let exceeds = |fault: &Fault, known: Option<&Fault>| Some(fault.loss) > known.map(|known| known.loss);
+    /// The fault for which a route or its group is worse off on this path than on the other one.
+    pub fn fault_beyond(&self, route: &RouteId, path: &PathId, other: &PathId) -> Option<&Fault> {
+        let own = |id: &PathId| self.assessment(route, id)?.fault();
+        let known = own(other).map(|fault| fault.loss);
 
-        own(path)
-            .filter(|fault| exceeds(fault, own(other)))
-            .or(with_shared(path).filter(|fault| exceeds(fault, with_shared(other))))
+        own(path).filter(|fault| Some(fault.loss) > known).or(self.groups.fault_beyond(route, path, other))
     }
 
     /// For how long a path has been failing a route: the age of its fault if it is `Up`, and otherwise that of its verdict.
-    pub fn failing_for_ms(&self, policy: &Policy, route: &Route, path: &PathId) -> Option<u64> {
+    pub fn failing_for_ms(&self, route: &RouteId, path: &PathId) -> Option<u64> {
         let judged = self.paths.get(path)?;
         match judged.verdict {
-            Verdict::Up => judged.assessed.against(policy, route).map(|fault| fault.for_ms),
+            Verdict::Up => self.groups.fault(route, path).map(|fault| fault.for_ms),
             Verdict::Down | Verdict::Unknown => Some(judged.for_ms),
         }
     }
@@ -165,7 +157,7 @@ impl Plan {
 
     /// Whether a route may come to this path by a rescue, or on its way back. Its gateway may be drained. Its node may be silent, unless it
     /// must open the tunnel of an address.
-    pub(super) fn is_usable(&self, state: &ClusterState, route: &Route, id: &PathId) -> bool {
+    pub(crate) fn is_usable(&self, state: &ClusterState, route: &Route, id: &PathId) -> bool {
         let gateway = state.policy.path(id).and_then(|path| path.gateway.as_ref());
         let may_carry = if route.address().is_some() { self.can_take(id) } else { self.may_work(id) };
         route.paths.contains(id) && may_carry && !gateway.is_some_and(|it| state.is_blocked(it))
@@ -177,7 +169,7 @@ impl Plan {
     }
 
     /// Whether a route stays on a path whose node is silent, because a move would part it from its return traffic.
-    pub(super) fn keeps_return_traffic(&self, route: &RouteId, path: &PathId) -> bool {
+    pub(crate) fn keeps_return_traffic(&self, route: &RouteId, path: &PathId) -> bool {
         let judged = self.paths.get(path).filter(|judged| judged.verdict == Verdict::Unknown);
         judged.is_some_and(|judged| {
             judged.assessed.keeps_return_traffic.contains(route) && judged.assessed.carries != Some(false)
@@ -185,7 +177,7 @@ impl Plan {
     }
 
     /// Whether a route has left such a path so long ago, and the return traffic has not followed in time.
-    pub(super) fn has_left_its_return_traffic(
+    pub(crate) fn has_left_its_return_traffic(
         &self,
         route: &RouteId,
         from: &PathId,
@@ -203,7 +195,7 @@ impl Plan {
     }
 
     /// Whether the path is `Up` or `Unknown`.
-    pub(super) fn may_work(&self, path: &PathId) -> bool {
+    pub(crate) fn may_work(&self, path: &PathId) -> bool {
         self.path_verdict(path).is_some_and(|verdict| verdict != Verdict::Down)
     }
 }

@@ -8,6 +8,7 @@ use super::{Plan, Situation};
 use crate::assessment::{Assessment, Connections, FIRST_RESULTS_MS, Failure, Gap, Proof};
 use crate::command::Cause;
 use crate::evidence::Verdict;
+use crate::forwarded::loss_of;
 use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
@@ -128,7 +129,7 @@ impl<'a> Judge<'a> {
 
     fn by_fault(&self, case: &Case<'_>) -> Finding {
         let Trial { from, to, .. } = case.trial;
-        let fault = self.plan.fault_beyond(&self.situation.state.policy, case.route, to, from);
+        let fault = self.plan.fault_beyond(&case.route.id, to, from);
         fault.map_or(Finding::Unverified, |fault| Finding::Failed(fault.to_string()))
     }
 
@@ -138,7 +139,7 @@ impl<'a> Judge<'a> {
             Assessment::Unmeasured(Gap::NoResult) => None,
             Assessment::Unmeasured(Gap::HostSilent { host, for_ms }) => {
                 let moved_ms = self.situation.now.since_ms(case.trial.began_at);
-                ((*for_ms)? < moved_ms)
+                ((*for_ms)? < moved_ms && self.loses_more_than_before(case))
                     .then(|| Finding::Failed(format!("{host} has not answered since the move")))
             }
             Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) if case.has_verified_connections() => {
@@ -156,6 +157,13 @@ impl<'a> Judge<'a> {
             }
             _ => Some(Finding::Open),
         }
+    }
+
+    /// A path is blamed only if it measures worse than the one that the route has left.
+    fn loses_more_than_before(&self, case: &Case<'_>) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        let lost_before = case.assignment.losses.get(&case.trial.from).copied();
+        lost_before.is_none() || loss_of(state, evidence, case.route, &case.trial.to) > lost_before
     }
 
     /// The probes end at the router, and its replies say nothing about the site behind it.

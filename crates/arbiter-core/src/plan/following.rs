@@ -1,4 +1,4 @@
-//! Alarms about the followed cluster. How it influences the selection of paths is in `choose`.
+//! Alarms about the followed cluster. How it influences the selection of paths is in [`crate::select`].
 
 use super::{Plan, Situation};
 use crate::follow::FOLLOW_LOST_AFTER_MS;

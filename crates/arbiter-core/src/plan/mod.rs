@@ -6,9 +6,7 @@
 //! Start reading at `planner`. Its input is in `situation`, and its output is in `decisions`.
 
 mod alarms;
-mod blips;
 mod blocker;
-mod choose;
 mod decisions;
 mod faults;
 mod findings;

@@ -5,6 +5,7 @@ use crate::command::Action;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
 use crate::policy::{DriftAction, Path, Policy, Route};
+use crate::select::{Hold, Site};
 use crate::state::{Avoidance, ClusterState, Request};
 use crate::time::HumanMs;
 use crate::verdict::{self, Viability};
@@ -145,6 +146,8 @@ impl<'a> Case<'a> {
             "the operator who has put it there moves it".to_owned()
         } else if state.preferred_path(self.route).is_some_and(|(path, _)| path.id == *on) {
             "the followed cluster leaves it".to_owned()
+        } else if self.plan.holds_of(&self.route.id).any(|(_, hold)| *hold == Hold::Asymmetric) {
+            "a probed host shows that the replies get back if it takes another path".to_owned()
         } else {
             "another path is clearly better".to_owned()
         };
@@ -226,43 +229,40 @@ impl<'a> Case<'a> {
                 "it has moved too often: it stays on {on} for {left}, unless an operator moves it"
             ));
         }
-        let (verdict, for_ms) = self.judged(on);
-        let others = self.route.paths.iter().any(|path| path != on && self.plan.can_take(path));
-        match verdict {
+        match self.judged(on).0 {
             Verdict::Up => self.is_on_bad_line().then(|| self.stays_on_bad_line()),
-            Verdict::Unknown if self.plan.keeps_return_traffic(&self.route.id, on) => {
-                Some(format!("it stays on {on} while its return traffic takes that path"))
-            }
-            Verdict::Unknown if others => {
-                let left_ms = state.policy.timing.unknown_grace_ms.saturating_sub(for_ms);
-                Some(match self.held_down_ms().filter(|(held_ms, _)| *held_ms > left_ms) {
-                    Some((held_ms, to)) => {
-                        format!("if {on} stays Unknown, it tries {to} again in {}", HumanMs(held_ms))
-                    }
-                    None => format!(
-                        "if {on} stays Unknown, it moves to a path that is Up in {}",
-                        HumanMs(left_ms)
-                    ),
-                })
-            }
             Verdict::Unknown | Verdict::Down => {
-                Some(format!("it stays on {on} until one of its paths is Up"))
+                let mut holds = self.plan.holds_of(&self.route.id);
+                let leaves = holds.find_map(|(to, hold)| self.leaves_after(to, hold));
+                Some(leaves.unwrap_or_else(|| format!("it stays on {on} until one of its paths is Up")))
             }
         }
     }
 
-    /// Of the other paths that could take the route, the one whose hold-down ends first, with the time until then.
-    fn held_down_ms(&self) -> Option<(u64, &PathId)> {
-        let Situation { state, now, .. } = *self.situation;
-        let others = self.route.paths.iter().filter(|path| *path != self.on && self.plan.can_take(path));
-        others
-            .map(|path| (state.held_down_until(path, now).map_or(0, |until| until.since_ms(now)), path))
-            .min()
+    /// What ends a wait on a path that is not `Up`.
+    fn leaves_after(&self, to: &PathId, hold: &Hold) -> Option<String> {
+        let on = self.on;
+        Some(match hold {
+            Hold::KeepsReturnTraffic(_) => {
+                format!("it stays on {on} while its return traffic takes that path")
+            }
+            Hold::StillForwards(_) => {
+                format!("it stays on {on} while the pings of another gateway pass that path")
+            }
+            Hold::HeldDown { left_ms } => {
+                format!("if {on} stays Unknown, it tries {to} again in {}", HumanMs(*left_ms))
+            }
+            Hold::Grace { left_ms } => {
+                format!("if {on} stays Unknown, it moves to a path that is Up in {}", HumanMs(*left_ms))
+            }
+            _ if hold.is_momentary() => format!("if {on} stays Down, it moves to {to} in a moment"),
+            _ => return None,
+        })
     }
 
     /// The route is on a working path, and waits for its home path.
     fn returns(&self) -> Option<String> {
-        let Situation { state, evidence, now, .. } = *self.situation;
+        let Situation { state, now, .. } = *self.situation;
         let (on, home) = (self.on, self.home);
         if on == home {
             return None;
@@ -274,17 +274,8 @@ impl<'a> Case<'a> {
                 "it returns to {home} as soon as that is Up, because {on} drops its traffic"
             ));
         }
-        if let Some(why) = kept_away(state, self.route, home) {
+        if let Some(why) = kept_away(state, self.plan, self.route, home) {
             return Some(format!("it stays on {on}: {why}"));
-        }
-        if let Some(fault) = self.plan.fault_beyond(&state.policy, self.route, home, on) {
-            return Some(format!("it returns to {home} when this is over: {fault}"));
-        }
-        if let Some(until) = state.held_down_until(home, now) {
-            return Some(format!(
-                "traffic has stopped on {home}, so it tries that again in {}",
-                HumanMs(until.since_ms(now))
-            ));
         }
         if state
             .policy
@@ -294,28 +285,29 @@ impl<'a> Case<'a> {
         {
             return Some(format!("it stays on {on}: the last time, its traffic has not flowed on {home}"));
         }
-        let wait_ms = state.failback_wait_ms(home, now);
-        let (_, for_ms) = self.judged(home);
-        if !self.plan.can_take(home) {
-            return Some(format!("it returns to {home} when that has been Up for {}", HumanMs(wait_ms)));
-        }
-        let path = state.policy.path(home)?;
-        let warned =
-            || verdict::failback_blocked(&state.policy, evidence, path, wait_ms).filter(|_| self.is_up(home));
-        Some(match wait_ms.checked_sub(for_ms) {
-            Some(left) if left > 0 && verdict::line::flaw(&state.policy, evidence, path).is_none() => {
-                format!("it returns to {home} in {}, if that stays Up", HumanMs(left))
+
+        Some(match self.plan.hold(&self.route.id, home) {
+            Some(Hold::HeldDown { left_ms }) => {
+                format!("traffic has stopped on {home}, so it tries that again in {}", HumanMs(*left_ms))
             }
-            _ => match warned() {
-                Some(why) => format!("it returns to {home} when this is over: {why}"),
-                None => format!("it returns to {home} now"),
-            },
+            Some(Hold::NotUp { .. }) => {
+                let wait = HumanMs(state.failback_wait_ms(home, now));
+                format!("it returns to {home} when that has been Up for {wait}")
+            }
+            Some(Hold::Recovering { up_ms, wait_ms }) => {
+                format!(
+                    "it returns to {home} in {}, if that stays Up",
+                    HumanMs(wait_ms.saturating_sub(*up_ms))
+                )
+            }
+            Some(hold) => format!("it returns to {home} when this is over: {hold}"),
+            None => format!("it returns to {home} now"),
         })
     }
 }
 
-/// The operator's command that keeps a route away from its home path, and how to end that.
-pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> Option<String> {
+/// What keeps a route away from its home path until an operator acts, and the command for that.
+pub(super) fn kept_away(state: &ClusterState, plan: &Plan, route: &Route, home: &PathId) -> Option<String> {
     let route = state.policy.moves_with(route).unwrap_or(route);
     let id = &route.id;
     if let Some(pin) = state.overrides.pins.get(id).filter(|pin| *pin != home) {
@@ -334,6 +326,9 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
         return Some(format!(
             "the policy has `failback = false`. To move it home: `arbiterctl switchover {id} {home}`"
         ));
+    }
+    if plan.groups.site(id) == Some(Site::BehindNat) && !is_pinned {
+        return Some(format!("{}. To move it home: `arbiterctl switchover {id} {home}`", Hold::BehindNat));
     }
     let gateway = state.policy.path(home)?.gateway.as_ref()?;
     if let Some(request) = state.request_to_avoid(gateway) {

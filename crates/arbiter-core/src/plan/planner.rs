@@ -1,13 +1,14 @@
 //! The steps of planning, in their order.
 
 use super::alarms::standing_alarms;
-use super::{Plan, Situation, blips, blocker, choose, faults, following, remediate, routes, trials};
+use super::{Plan, Situation, blocker, faults, following, remediate, routes, trials};
 use crate::address;
 use crate::assessment::assess;
 use crate::command::{Action, Cause};
 use crate::follow;
 use crate::ids::{IntentId, RouteId};
 use crate::policy::{Policy, Route};
+use crate::select::Groups;
 use crate::verdict;
 use std::collections::BTreeSet;
 
@@ -29,8 +30,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     assess(&mut plan.paths, situation.state, situation.evidence, situation.now);
     faults::alarms(situation, &mut plan);
-    plan.kept_homes = choose::kept_homes(situation.state);
-    plan.blips = blips::sat_out(situation, &plan);
+    plan.groups = Groups::of(situation.state, situation.evidence, &plan.paths);
     trials::plan(situation, &mut plan);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.

@@ -4,6 +4,7 @@ use super::{Plan, Situation};
 use crate::address;
 use crate::health::Code;
 use crate::policy::Route;
+use crate::select::Site;
 
 /// Alarms after which nothing is due. Every other one may stand for a wait.
 const LASTING: [Code; 7] = [
@@ -21,7 +22,9 @@ pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
     let is_where_wanted = |route: &Route| {
         let (assigned, view) = (state.assignments.get(&route.id)?, plan.routes.get(&route.id)?);
         let asked = state.requested_paths(&route.id).next().map(|(path, _)| path);
-        let returns = state.policy.address_of(&assigned.path).is_none() && !state.policy.manual_failback;
+        let returns = state.policy.address_of(&assigned.path).is_none()
+            && !state.policy.manual_failback
+            && plan.groups.site(&route.id) != Some(Site::BehindNat);
         let stays = (!returns).then_some(&assigned.path);
         let wanted = asked.or(stays).or_else(|| state.home(route))?;
         Some(

@@ -3,7 +3,6 @@
 mod keep;
 
 use super::Choice;
-use super::choose::{Chooser, may_use};
 use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
@@ -16,6 +15,7 @@ use crate::ownership::Claimant;
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
+use crate::select::{Decision, Selector, may_use};
 use crate::state::Assignment;
 use crate::time::HumanMs;
 use crate::verdict::bgp::{self, BgpStatus};
@@ -65,6 +65,10 @@ impl Case<'_, '_> {
     /// The address with which the route moves.
     fn address(&self) -> Option<&Route> {
         self.situation.state.policy.moves_with(self.route)
+    }
+
+    fn selector<'s>(&'s self, current: Option<&'s PathId>) -> Option<Selector<'s>> {
+        Selector::new(self.situation, self.plan, self.route, current)
     }
 
     /// Whether the address with which the route moves has a better path. If something keeps it from moving, its own alarm says so.
@@ -156,7 +160,7 @@ impl Case<'_, '_> {
         if self.route.drift == DriftAction::Report && !new {
             return;
         }
-        let first = Chooser::new(self.situation, self.plan, self.route).first();
+        let first = self.selector(None).and_then(|selector| selector.first());
         let Some((to, mut reasons)) = first else { return };
         // The other target may carry the traffic. An address can't wait: its path comes up only after the move.
         let may_flow = !new && self.route.is_in_table() && self.read.is_some_and(|facts| !facts.blackhole);
@@ -216,16 +220,24 @@ impl Case<'_, '_> {
 
     /// An address chooses like a route, but makes no planned move that would probably be in vain.
     fn choose(&mut self, assignment: &Assignment) -> Choice {
-        let choice = Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path);
+        let decision = self.selector(Some(&assignment.path)).map(|selector| selector.decide());
+        let Some(Decision { choice, holds }) = decision else { return Choice::Stay(Vec::new()) };
+        if !holds.is_empty() {
+            self.plan.holds.insert(self.route.id.clone(), holds);
+        }
+
         let Some(together) = Together::of(self.situation, self.route) else { return choice };
         let Choice::Move { to, cause, .. } = &choice else { return choice };
         let Some(alarm) = together.objection(to, *cause) else { return choice };
         let why = alarm.detail.clone();
         self.plan.alarms.push(alarm);
         // What holds back a planned move must not hold back one that is needed.
-        Chooser::new(self.situation, self.plan, self.route)
-            .must_leave(&assignment.path)
-            .unwrap_or(Choice::Stay(vec![why]))
+        self.must_leave(&assignment.path).unwrap_or(Choice::Stay(vec![why]))
+    }
+
+    /// The move that is needed if the route is on this path, whoever has put it there.
+    fn must_leave(&self, path: &PathId) -> Option<Choice> {
+        self.selector(Some(path))?.must_leave()
     }
 
     /// In observe mode, the assignment follows the route wherever others move it. So the advice fits the network as it is.
@@ -280,7 +292,7 @@ impl Case<'_, '_> {
                 let detail = format!("{} is no longer one of its paths", assignment.path);
                 self.alarm(Code::NoBetterPath, detail);
             }
-            Some(Verdict::Down) if self.address_wants_to_move() || self.waits_a_moment(assignment) => {}
+            Some(Verdict::Down) if self.address_wants_to_move() || self.waits_a_moment() => {}
             Some(Verdict::Down) => self.alarm(Code::NoBetterPath, assignment.path.to_string()),
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
             Some(Verdict::Up) => self.tell_of_lost_session(assignment),
@@ -310,9 +322,8 @@ impl Case<'_, '_> {
     }
 
     /// Whether another path is `Up`, and the route is about to move there unless its own path returns.
-    fn waits_a_moment(&self, assignment: &Assignment) -> bool {
-        let mut others = self.route.paths.iter().filter_map(|id| self.plan.paths.get(id));
-        others.any(|other| self.plan.wait_before_leaving(&assignment.path, other).is_some())
+    fn waits_a_moment(&self) -> bool {
+        self.plan.holds_of(&self.route.id).any(|(_, hold)| hold.is_momentary())
     }
 
     /// An address does not return by itself, so nothing else shows that its other gateway has failed.
@@ -345,7 +356,7 @@ impl Case<'_, '_> {
         let state = self.situation.state;
         let Some(home) = state.home(self.route).filter(|home| **home != assignment.path) else { return };
         let alarm = Alarm::new(Code::AwayFromHome, &self.route.id, format!("on {}", assignment.path));
-        self.plan.alarms.push(match kept_away(state, self.route, home) {
+        self.plan.alarms.push(match kept_away(state, self.plan, self.route, home) {
             Some(remedy) => alarm.with_remedy(remedy),
             None => alarm,
         });

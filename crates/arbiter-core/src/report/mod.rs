@@ -24,6 +24,7 @@ use crate::line::LineQuality;
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 /// One probe in a report.
@@ -143,6 +144,9 @@ pub struct Report {
     /// How many nodes it hears only through others. As the leader, it could not send them the log.
     #[serde(default)]
     pub indirect_peers: u32,
+    /// Since the sender has started, a cluster at the site has asked it for the assignments.
+    #[serde(default)]
+    pub has_follower: bool,
     /// The leader as the sender knows it, and how long ago it was last heard. The leader says how long ago a majority has answered it.
     pub leader: Option<(NodeId, u64)>,
     /// The node to which the sender, as leader, is transferring the leadership. The sender is silent on purpose until
@@ -217,6 +221,9 @@ pub struct Detour {
     /// The detours of other gateways through this one would lose their packets, or get another source address.
     #[serde(default)]
     pub takes_none: bool,
+    /// A host whose connections get the gateway's own address. Each move of their route resets them.
+    #[serde(default)]
+    pub masquerades_to: Option<Ipv4Addr>,
     /// For each path of the next gateway: whether the sender's pings through that gateway are answered. Without paths that have never
     /// answered.
     #[serde(default)]

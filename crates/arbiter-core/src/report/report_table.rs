@@ -354,7 +354,8 @@ impl ReportTable {
                 connections: report.connections.ages_at(report.stamp.plus_ms(age_ms.unwrap_or(0))),
                 forwarded_probes: report.forwarded_probes.facts_at(report.stamp),
                 link_pings: report.detour.forwarded.clone(),
-                detours: report.detour.through.clone(),
+                masquerades_to: report.detour.masquerades_to,
+                has_follower: report.has_follower,
             }
         };
         self.reports().map(|report| (report.node, facts(report))).collect()
@@ -372,6 +373,7 @@ fn differs(old: &Report, new: &Report) -> bool {
         || old.leader.map(|(node, _)| node) != new.leader.map(|(node, _)| node)
         || old.handing_over_to != new.handing_over_to
         || old.detour != new.detour
+        || old.has_follower != new.has_follower
         || old.forwarded_probes.differs(&new.forwarded_probes)
         || old.connections.differs(&new.connections)
         || old.is_slow() != new.is_slow()

@@ -4,8 +4,10 @@ use super::versions::{ADDRESS_TRIES, Answer, CAREFUL_STOPS, PROOF_THROUGH_PATH, 
 use crate::check;
 use crate::command::{Action, Cause, EntryId, Intent, IntentBatch, Refusal};
 use crate::evidence::Evidence;
+use crate::forwarded::{Measurement, Reach, sources};
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Policy, Route};
+use crate::return_path;
 use crate::state::{Assignment, ClusterState};
 use crate::time::UnixMs;
 use std::collections::BTreeMap;
@@ -20,6 +22,44 @@ pub(super) fn apply(state: &mut ClusterState, at: EntryId, wall_ms: UnixMs, batc
     let answer = state.apply_intents(at, wall_ms, &batch, was_justified);
     count_all_moves(state, &before);
     answer
+}
+
+pub(super) fn apply_of_last_release(
+    state: &mut ClusterState,
+    at: EntryId,
+    wall_ms: UnixMs,
+    batch: &IntentBatch,
+) -> Answer {
+    state.advance(at, wall_ms, batch.stamp)?;
+    state.apply_intents(at, wall_ms, batch, is_justified_by_fewer_probes)
+}
+
+/// These rules heed fewer forwarded probes. Nodes of that release may be in the cluster, and would refuse a move that needs the others.
+fn is_justified_by_fewer_probes(
+    state: &ClusterState,
+    intent: &Intent,
+    evidence: &Evidence,
+) -> Result<(), Refusal> {
+    let Action::SetRoute { route, .. } = &intent.action else { return state.is_justified(intent, evidence) };
+    let mut evidence = evidence.clone();
+    let measured = evidence.nodes.values_mut().map(|facts| &mut facts.forwarded_probes.measured);
+
+    match (intent.cause, state.policy.route(route)) {
+        (Cause::Failback, _) => measured.for_each(Vec::clear),
+        (Cause::Failover, Some(route)) => {
+            // What has ever passed stays, because it is the standard for the probes of other paths.
+            let of_others = measured.flatten().filter(|result| !concerns(&state.policy, route, result));
+            of_others.for_each(|result| result.outcome.reach = Reach::ALL);
+        }
+        _ => {}
+    }
+    state.is_justified(intent, &evidence)
+}
+
+/// Whether a probe is from the route's own subnets, or from any with which it shares its return traffic.
+fn concerns(policy: &Policy, route: &Route, result: &Measurement) -> bool {
+    return_path::can_tell(policy, &result.key.path).is_ok() && return_path::shares_way_back(policy, route)
+        || sources(policy, route).any(|source| source == result.key.source)
 }
 
 /// The first rules count an operator's moves towards a freeze, too.

@@ -33,6 +33,7 @@ pub(crate) fn apply(state: &mut ClusterState, at: EntryId, proposal: &Proposal) 
             members::apply(state, at, proposal)
         }
         _ if rules < LAST_RELEASED_RULES => replay(state, at, proposal),
+        Command::Intents(ref batch) => intents::apply_of_last_release(state, at, proposal.wall_ms, batch),
         _ => state.dispatch(at, proposal),
     };
 

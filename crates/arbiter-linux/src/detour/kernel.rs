@@ -89,11 +89,15 @@ impl Kernel {
         }
     }
 
+    /// The newest host to which this gateway has lately masqueraded a connection.
+    pub fn masquerades_to(&self) -> Option<Ipv4Addr> {
+        let (host, at) = self.masqueraded?;
+        (at.elapsed() < MASQUERADES_FOR && !planted(Bug::MasqueradingIgnored)).then_some(host)
+    }
+
     /// Why each detour from or through this gateway would do harm.
     pub fn masquerades(&self) -> Option<String> {
-        let (host, _) = self
-            .masqueraded
-            .filter(|(_, at)| at.elapsed() < MASQUERADES_FOR && !planted(Bug::MasqueradingIgnored))?;
+        let host = self.masquerades_to()?;
         Some(format!(
             "it masquerades connections to {host}, and a detour would reset them: remove `[detour]`, or the masquerading"
         ))

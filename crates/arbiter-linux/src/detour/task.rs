@@ -123,7 +123,14 @@ impl DetourTask {
             .or_else(|| silent(snapshot, &links));
         let forwarded = self.pings.forwarded();
         let is_urgent = !wanted.is_empty() || tunnels.values().any(|tunnel| *tunnel != Tunnel::Works);
-        self.report(Detour { through: wanted, problem, takes_none: takes_none.is_some(), forwarded });
+        let masquerades_to = self.kernel.masquerades_to();
+        self.report(Detour {
+            through: wanted,
+            problem,
+            takes_none: takes_none.is_some(),
+            masquerades_to,
+            forwarded,
+        });
         is_urgent
     }
 

@@ -106,9 +106,7 @@ impl Stopwatch {
             return (!is_way_back).then(|| format!("{id} was not moved to {to}: {}", held.why));
         }
         let here = snapshot.state.assignments.get(id).filter(|_| !is_way_back);
-        if let Some(fault) =
-            here.and_then(|here| snapshot.plan.fault_beyond(&snapshot.state.policy, route, to, &here.path))
-        {
+        if let Some(fault) = here.and_then(|here| snapshot.plan.fault_beyond(id, to, &here.path)) {
             return Some(format!("{id} was not moved to {to}: {fault}"));
         }
         let path = snapshot.plan.paths.get(to)?;

@@ -15,6 +15,7 @@ use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Act, Readiness, RouteView};
 use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route};
 use arbiter_core::problems::{self, Problem};
+use arbiter_core::select::Hold;
 use arbiter_core::state::PolicyEdit;
 use arbiter_core::state::{Membership, Restart, Trial};
 use arbiter_core::time::LogMs;
@@ -193,14 +194,17 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
     }
 }
 
-/// Adds what the forwarded probes say against a path for this route.
+/// Adds what the probes say against a path for this route.
 fn for_route(snapshot: &Snapshot, route: &Route, path: &v1::PathStatus) -> v1::PathStatus {
-    let fault = snapshot.state.assignments.get(&route.id).and_then(|present| {
-        snapshot.plan.fault_beyond(&snapshot.state.policy, route, &path.id.as_str().into(), &present.path)
-    });
+    let id = path.id.as_str().into();
+    let present = snapshot.state.assignments.get(&route.id);
+    let fault = present.and_then(|present| snapshot.plan.fault_beyond(&route.id, &id, &present.path));
+    let degraded = snapshot.plan.hold(&route.id, &id).filter(|hold| matches!(hold, Hold::Degraded(_)));
+
+    let refusal = fault.map(ToString::to_string).or(degraded.map(ToString::to_string));
     v1::PathStatus {
-        distrusted: path.distrusted || fault.is_some(),
-        fault: fault.map(ToString::to_string),
+        distrusted: path.distrusted || refusal.is_some(),
+        fault: refusal,
         fault_age_ms: fault.map(|fault| fault.age_ms),
         ..path.clone()
     }

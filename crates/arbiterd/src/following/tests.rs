@@ -95,7 +95,7 @@ impl Cloud {
 
     fn start_with(at: &str, state: Arc<ClusterState>, credentials: Option<Credentials>) -> Self {
         let log = Arc::new(Committed(watch::Sender::new(state)));
-        let service = AssignmentsService::new("witness", Arc::clone(&log) as _);
+        let service = AssignmentsService::new("witness", Arc::clone(&log) as _, || ());
         let listener = std::net::TcpListener::bind(at).unwrap();
         listener.set_nonblocking(true).unwrap();
         let address = listener.local_addr().unwrap();

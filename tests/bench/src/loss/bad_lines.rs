@@ -62,7 +62,11 @@ impl TwoLines {
         let mut lines = [0, 1].map(|n| Simulation::new(timing, Traffic::new(CLEAN, 2 * seed + n, START)));
         let now = START.plus_ms(MINUTE_MS);
         lines.iter_mut().for_each(|line| line.run_until(now));
-        Ok(Self { lines, state, evidence: healthy(&policy), now })
+
+        // Routes leave a degraded link if their replies follow.
+        let mut evidence = healthy(&policy);
+        evidence.nodes.values_mut().for_each(|facts| facts.has_follower = true);
+        Ok(Self { lines, state, evidence, now })
     }
 
     /// The lines lose so many percent each way for this long. Yields the time of each move.

@@ -53,6 +53,7 @@ fn report(node: u64) -> Report {
         provider_unreachable: true,
         unread_routes: 2,
         indirect_peers: 0,
+        has_follower: false,
         leader: Some((NodeId(3), 40)),
         handing_over_to: Some(NodeId(1)),
         disk_slow_ms: Some(2_500),

@@ -81,7 +81,7 @@ struct LabArgs {
     /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
-    /// Copy the configuration, the logs and `timeline.log` into this directory, which must not exist
+    /// Copy the configuration, the logs and any `timeline.log` into this directory, which must not exist
     #[arg(long, value_name = "DIR")]
     logs: Option<PathBuf>,
     /// The lab's folder. It is given to the process inside the namespaces.

@@ -82,7 +82,7 @@ impl DetourHost for Kernel {
         destinations: &[Ipv4Net],
         _: &[Ipv4Net],
     ) -> Result<Option<Ipv4Addr>, KernelError> {
-        Ok(destinations.first().map(Ipv4Net::addr).filter(|_| self.sim.link == Some(LinkSetup::Masquerading)))
+        Ok(destinations.first().map(Ipv4Net::addr).filter(|_| self.sim.masquerades()))
     }
 
     /// The kernel has a route into the tunnel of each site but the last, whose network may contain the others.

@@ -105,7 +105,7 @@ exemptions! {
     "T2" EverydayFirewalls "everyday-firewalls" Choice
         "So may a route behind firewalls whose routers can't be told of a move",
     "T2" EverydayAway "everyday-away" Choice
-        "So may a route that stays away from home: with `failback = false`, or because no probe but `forwarding` tests its home path",
+        "So may a route that stays away from home: with `failback = false`, behind NAT, or because no probe but `forwarding` tests its home path",
     "T3" Unseen "unseen" Choice
         "The probes of the path in use are answered, and the route has no [probe of its own](return-path.md#probe-a-route). If a path has only an `ipsec` probe, strongSwan's word counts",
     "T3" Unread "unread" World

@@ -17,6 +17,9 @@ pub async fn follow(sim: Arc<Sim>, lines: Lines) {
     let mut known = None;
     loop {
         let reached = sim.gateways().iter().filter(|node| sim.truth.tunnel_works(**node, 0));
+        for control in reached.clone().filter_map(|node| sim.net.control(*node)) {
+            control.report_follower();
+        }
         let heard = reached.filter_map(|node| sim.state(*node)).max_by_key(|state| state.applied.index);
         tokio::time::sleep(FOLLOWS_AFTER).await;
 

@@ -83,8 +83,10 @@ impl Kernel {
     /// A router prefers its own static route while it has one. With BGP, and for all hosts, the site's best route counts.
     fn way_back(&self, world: &World, target: Ipv4Addr, exchange: Exchange<'_>) -> Option<usize> {
         let Exchange { table, site, .. } = exchange;
-        let has_own_route =
-            world.sites[site].learnt.is_empty() && !world.gateways[self.gateway].withdrawn[site];
+        let trusts_tunnel = world.sites[site].trusts.as_ref().is_none_or(|trusts| trusts[self.gateway]);
+        let has_own_route = world.sites[site].learnt.is_empty()
+            && !world.gateways[self.gateway].withdrawn[site]
+            && trusts_tunnel;
         let is_alone = !self.sim.truth.has_lan(GATEWAYS[self.gateway], site);
 
         if is_router(target.into()) && (has_own_route || is_alone) {

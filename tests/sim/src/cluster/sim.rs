@@ -94,6 +94,16 @@ pub struct Sim {
 }
 
 impl Sim {
+    /// Whether the gateways give connections their own address, so that each move resets them.
+    pub fn masquerades(&self) -> bool {
+        self.link == Some(LinkSetup::Masquerading)
+    }
+
+    /// Whether routes are to return home without an operator.
+    pub fn fails_back(&self) -> bool {
+        !self.policy.manual_failback && !self.masquerades()
+    }
+
     /// Counts an outage that an exemption excuses. `route_ms`: its length, times the number of its routes.
     pub fn excuse(&self, exemption: Exemption, route_ms: u64) {
         let routes = self.policy.routes.iter().filter(|route| route.is_in_table()).count().max(1) as u64;

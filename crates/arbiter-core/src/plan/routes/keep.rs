@@ -11,7 +11,6 @@ use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::plan::Choice;
 use crate::plan::Situation;
-use crate::plan::choose::Chooser;
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target, Timing};
 use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
@@ -264,7 +263,7 @@ impl Case<'_, '_> {
             Some(_) => None,
             // Answers to its probes show that the address is where it belongs.
             None if self.route.address().is_some() && self.plan.is_up(&assigned.id) => None,
-            None => Chooser::new(self.situation, self.plan, self.route).must_leave(&found.id),
+            None => self.must_leave(&found.id),
         };
         if let Some(Choice::Move { to, cause, reasons }) = choice {
             self.why(reasons.iter().cloned());

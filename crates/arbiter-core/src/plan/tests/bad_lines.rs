@@ -1,6 +1,6 @@
 use super::reference;
 use crate::command::{Cause, Operation};
-use crate::evidence::{Evidence, Verdict};
+use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::fixture::{
     Cluster, eni, gateway, line, policy_with, policy_with_direct_connect, probe, route, set, share_address,
     tunnel,
@@ -10,6 +10,7 @@ use crate::line::LineQuality;
 use crate::plan::next;
 use crate::policy::{Probe, ProbeKind, Subject};
 use crate::rules::proves;
+use crate::select::Hold;
 
 fn good() -> LineQuality {
     line(&[(0, 600)])
@@ -20,6 +21,11 @@ fn lossy() -> LineQuality {
 }
 
 fn with(cluster: &Cluster, first: LineQuality, second: LineQuality) -> Evidence {
+    untold(cluster, first, second).with_follower()
+}
+
+/// Only the policy's sessions can tell the site of a move.
+fn untold(cluster: &Cluster, first: LineQuality, second: LineQuality) -> Evidence {
     Evidence::healthy(&cluster.state.policy).measures(1, 1, first).measures(2, 2, second)
 }
 
@@ -105,7 +111,7 @@ fn a_path_without_a_gateway_is_bad_if_most_observers_say_so() {
     let mut policy = policy_with_direct_connect();
     policy.routes[0].paths.rotate_right(1);
     let cluster = Cluster::formed(&policy);
-    let one = with(&cluster, good(), good()).measures(1, 9, lossy()).measures(2, 9, good());
+    let one = untold(&cluster, good(), good()).measures(1, 9, lossy()).measures(2, 9, good());
     assert!(!moves(&cluster, &one, 1, Cause::BadLine));
     assert!(moves(&cluster, &one.measures(3, 9, lossy()), 1, Cause::BadLine));
 }
@@ -117,20 +123,48 @@ fn a_failover_prefers_a_good_line_if_the_answers_follow() {
     super::add_session(&mut policy, 2);
 
     let cluster = Cluster::formed(&policy);
-    let evidence = with(&cluster, good(), lossy()).tunnel_down(1, 0);
+    let evidence = untold(&cluster, good(), lossy()).tunnel_down(1, 0);
     assert_eq!(evidence.routes[&route(1)].target, Some(eni(1)));
     assert_eq!(cluster.action_for(1, &evidence), Some((tunnel(9), Cause::Failover)));
 }
 
 #[test]
-fn only_a_trial_parts_a_route_from_its_answers() {
+fn no_degraded_link_parts_a_route_from_its_replies() {
     proves("choose.with-the-answers");
     let mut cluster = Cluster::formed(&policy_with_direct_connect());
-    let cut = with(&cluster, good(), lossy()).measures(1, 9, good()).measures(2, 9, good()).tunnel_down(1, 0);
+    let cut =
+        untold(&cluster, good(), lossy()).measures(1, 9, good()).measures(2, 9, good()).tunnel_down(1, 0);
     assert_eq!(cluster.action_for(1, &cut), Some((tunnel(2), Cause::Failover)));
 
     cluster.does(&cut);
-    assert_eq!(cluster.action_for(1, &cut.points_at(1, 2)), Some((tunnel(9), Cause::BadLine)));
+    let away = cut.points_at(1, 2);
+    assert_eq!(cluster.action_for(1, &away), None);
+    assert_eq!(cluster.plan(&away).hold(&route(1), &tunnel(9)), Some(&Hold::Asymmetric));
+    assert_eq!(cluster.action_for(1, &away.with_follower()), Some((tunnel(9), Cause::BadLine)));
+}
+
+#[test]
+fn a_session_tells_the_site_only_if_its_router_has_ever_answered() {
+    let cluster = Cluster::formed(&policy_with(|policy| super::add_session(policy, 1)));
+    let answered = untold(&cluster, lossy(), good());
+    assert_eq!(cluster.action_for(1, &answered), Some((tunnel(2), Cause::BadLine)));
+
+    let mut only_offered = answered;
+    let session = cluster.state.policy.probes.iter().find(|probe| probe.kind == ProbeKind::Bfd).unwrap();
+    let unproven = ProbeFact { unproven: true, ..ProbeFact::new(Verdict::Unknown, 60_000) };
+    only_offered.node(1).probes.insert(session.id.clone(), unproven);
+    assert_eq!(cluster.action_for(1, &only_offered), None);
+}
+
+#[test]
+fn a_drain_takes_no_route_from_a_good_link_to_a_degraded_one() {
+    proves("choose.drain");
+    let mut cluster = Cluster::reference();
+    cluster.told(Operation::Drain { gateway: gateway(1), reason: String::new() });
+
+    let plan = cluster.plan(&with(&cluster, good(), lossy()));
+    assert!(plan.actions.is_empty() && matches!(plan.hold(&route(1), &tunnel(2)), Some(Hold::Degraded(_))));
+    assert!(moves(&cluster, &with(&cluster, lossy(), lossy()), 2, Cause::Drain));
 }
 
 #[test]

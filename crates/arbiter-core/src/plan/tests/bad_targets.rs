@@ -133,7 +133,10 @@ fn tried((name, trigger): (&str, Trigger), target: &Target) -> Cluster {
     trigger(&mut cluster);
     let mut evidence = (target.before)(&cluster);
     if name == "degraded link" {
-        evidence = evidence.measures(1, 1, line(&[(0, 600), (36, 10)])).measures(2, 2, line(&[(0, 600)]));
+        evidence = evidence
+            .measures(1, 1, line(&[(0, 600), (36, 10)]))
+            .measures(2, 2, line(&[(0, 600)]))
+            .with_follower();
     }
     cluster.does(&evidence);
 

@@ -25,7 +25,7 @@ fn a_drain_says_that_it_waits_for_the_session() {
 
     let evidence = lost_for(&cluster, 1_000);
     assert_eq!(cluster.action_for(1, &evidence), None);
-    assert!(cluster.plan(&evidence).why(1).contains("tunnel-2 has no BGP session"));
+    assert!(cluster.plan(&evidence).why(1).contains("not tunnel-2: it has no BGP session"));
 }
 
 #[test]

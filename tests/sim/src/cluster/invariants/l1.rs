@@ -102,7 +102,7 @@ pub fn problem(sim: &Sim) -> Option<String> {
             // An address does not return home by itself. Nor does a route whose probes can't show that its home path works, or may not.
             let led_by = route.paths.iter().find_map(|path| wanted.address_of(path));
             let stays =
-                led_by.or(Some(route).filter(|route| wanted.manual_failback || !can_be_up(&wanted, route)));
+                led_by.or(Some(route).filter(|route| !sim.fails_back() || !can_be_up(&wanted, route)));
             let right = stays.and_then(|it| state.assignments.get(&it.id)).map(|it| &it.path);
             if assigned.map(|assigned| &assigned.path) != right.or(route.paths.first()) {
                 return Some(format!(

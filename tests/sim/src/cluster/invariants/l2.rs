@@ -23,6 +23,9 @@ const FAST_MS: u64 = 550;
 /// One of this many attempts must be as fast as that.
 const FAST_TRIES: u32 = 3;
 
+/// Behind NAT, a fault of a tunnel must outlast this before it is worth the reset of all connections.
+const BLIP_BEHIND_NAT_MS: u64 = 3_000;
+
 /// Longer than any bound here. The process returns when the check is over.
 const PROCESS_DOWN: Duration = Duration::from_secs(60);
 
@@ -206,6 +209,7 @@ pub(crate) async fn explain(sim: &Sim) {
 /// Lets something fail and waits until no route points at this gateway. Returns how long that took, in milliseconds.
 async fn check_failover(sim: &Sim, gateway: NodeId, loss: Loss, bound_ms: u64, when: &str) -> u64 {
     let from_ms = sim.trace.now_ms();
+    let bound_ms = bound_ms + if loss == Loss::Tunnel && sim.masquerades() { BLIP_BEHIND_NAT_MS } else { 0 };
     let Some(owner) = sim.gateway(gateway) else { return 0 };
     loss.begins(sim, gateway);
     let on_it = || {

@@ -3,6 +3,7 @@
 mod baseline;
 mod no_host;
 mod silent_node;
+mod untold_site;
 
 use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, Outcome, TrialResult};
@@ -18,6 +19,7 @@ use crate::line::LineQuality;
 use crate::plan::next;
 use crate::policy::{ForwardedProbes, Policy, Probe, ProbeKind};
 use crate::probe::ProbeStatus;
+use crate::return_path;
 use crate::rules::proves;
 use crate::time::MonoMs;
 use std::net::Ipv4Addr;
@@ -63,6 +65,8 @@ struct Network {
     /// The gateway through which the host always answers. Otherwise it follows the routes.
     preferred: Option<u64>,
     has_firewalls: bool,
+    /// The cluster does not count on the site to follow.
+    is_untold: bool,
     /// With the time of its silence.
     silent_node: Option<(u64, u64)>,
     is_first_tunnel_cut: bool,
@@ -91,6 +95,7 @@ impl Network {
             is_congested: false,
             preferred: None,
             has_firewalls: true,
+            is_untold: false,
             silent_node: None,
             is_first_tunnel_cut: false,
         };
@@ -113,6 +118,8 @@ impl Network {
 
     fn seen(&self, cluster: &Cluster) -> Evidence {
         let seen = evidence(cluster, &self.senders, self.now);
+        let is_told_otherwise = return_path::can_tell(&cluster.state.policy, &tunnel(1)).is_ok();
+        let seen = if self.is_untold || is_told_otherwise { seen } else { seen.with_follower() };
         let seen = if self.is_first_tunnel_cut { seen.tunnel_down(1, STEADY_MS) } else { seen };
         self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
     }
@@ -242,8 +249,7 @@ fn a_fault_is_as_old_as_the_attempt_that_has_confirmed_it() {
     let fault_ms = (0..SHOWN_MS / TICK_MS).find_map(|_| {
         network.measure(&|hop| hop.gateway == 1 && FAULTS[0].1(hop));
         let plan = network.cluster.plan(&evidence(&network.cluster, &network.senders, network.now));
-        let policy = &network.cluster.state.policy;
-        plan.failing_for_ms(policy, policy.route(&route(1)).unwrap(), &tunnel(1))
+        plan.failing_for_ms(&route(1), &tunnel(1))
     });
     assert_eq!(fault_ms, Some(8 * TICK_MS));
 }

@@ -80,7 +80,7 @@ impl Scene {
         if !self.is_alone() {
             return;
         }
-        let stays_away = self.has_stranded_route() || self.sim.policy.manual_failback;
+        let stays_away = self.has_stranded_route() || !self.sim.fails_back();
         wait(AFTERMATH_MS).await;
 
         let lost = self.sim.trace.with(|record| record.lost) - beginning.lost;

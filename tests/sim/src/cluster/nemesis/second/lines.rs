@@ -47,15 +47,16 @@ impl Scene {
         self.sim.trace.violation(guarantee, format!("{}: {says}", self.name));
     }
 
-    /// Without other faults, the packets must leave this line in time, and their answers too if the router can be told.
+    /// Without other faults, the packets and their answers must leave this line in time.
     async fn is_left(&self, node: NodeId, route: &Route) {
-        let (policy, tells) = (&self.sim.policy, can_tell_router(&self.sim.wanted(), node, route));
+        let policy = &self.sim.policy;
         let bound_ms =
             FOUND_WITHIN_MS + policy.timing.freeze_for_ms + PER_ROUTE_MS * policy.routes.len() as u64;
         let has_left = || {
             let way_back = self.sim.world().way_back(route.table(), site_of(route));
             self.gateway_of(route).is_some_and(|gateway| gateway != node)
-                && (!tells || way_back.is_some() && way_back != number_of(node))
+                && way_back.is_some()
+                && way_back != number_of(node)
         };
         if !until(u32::try_from(bound_ms / 100).unwrap_or(u32::MAX), 100, has_left).await && self.is_alone() {
             self.violates("T1", format!("{} is on the degraded link after {bound_ms} ms", route.id)).await;
@@ -115,8 +116,11 @@ pub async fn one_is_bad(mut scene: Scene) -> Option<()> {
     scene.spoil(node, &route, flaw);
     if scene.sim.policy.moves_with(&route).is_some() {
         scene.nothing_moves().await;
-    } else {
+    } else if can_tell_router(&scene.sim.wanted(), node, &route) {
         scene.is_left(node, &route).await;
+    } else {
+        // The answers stay on the line, so the route may stay, too. T2 judges a move that parts them.
+        wait(FOUND_WITHIN_MS).await;
     }
     // Losses in a row may have moved the route before the test has ended.
     wait(if scene.is_alone() { FOUND_WITHIN_MS } else { scene.random.between(0, 10_000) }).await;

@@ -1,0 +1,129 @@
+//! Sites whose routers always reply through the first tunnel, and sites that filter the probes.
+
+use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS};
+use crate::command::Cause;
+use crate::fixture::{a_route, eni, set, tunnel};
+use crate::forwarded::{Packet, Stage};
+use crate::plan::tests::add_session;
+use crate::rules::proves;
+use crate::stored::LAST_RELEASED_RULES;
+
+/// All three routes are at home on the first tunnel.
+fn with_static_return_routes() -> Network {
+    let network = Network::with(|policy| policy.routes[1] = a_route(2, &[1, 2]));
+    Network { preferred: Some(1), is_untold: true, ..network }
+}
+
+fn after_a_cut(mut network: Network) -> Network {
+    network.is_first_tunnel_cut = true;
+    assert_eq!(network.run(500, |_| false), [Cause::Failover; 3]);
+    network.is_first_tunnel_cut = false;
+    network
+}
+
+#[test]
+fn a_route_returns_at_once_if_its_replies_have_stayed_at_home() {
+    proves("choose.rejoins-replies");
+    for is_held_down in [false, true] {
+        let mut network = after_a_cut(with_static_return_routes());
+        if is_held_down {
+            network.cluster.state.note_black_hole(&tunnel(1));
+        }
+        assert_eq!(network.run(2_000, |_| false), [Cause::Failback; 3], "{is_held_down}");
+    }
+}
+
+#[test]
+fn it_waits_if_the_replies_have_followed_or_get_back_anyway() {
+    proves("choose.rejoins-replies");
+    let followed = Network { preferred: Some(2), ..with_static_return_routes() };
+    let mut without_firewalls = Network { has_firewalls: false, ..with_static_return_routes() };
+    without_firewalls.run(SHOWN_MS, |_| false);
+
+    for network in [followed, without_firewalls] {
+        assert_eq!(after_a_cut(network).run(2 * SHOWN_MS, |_| false), []);
+    }
+}
+
+#[test]
+fn the_rules_of_the_last_release_refuse_the_early_return() {
+    let mut network = after_a_cut(with_static_return_routes());
+    network.cluster.state.note_black_hole(&tunnel(1));
+    network.measure_for(2_000, |_| false);
+    let seen = network.seen(&network.cluster);
+
+    for (rules, is_accepted) in [(network.cluster.state.rules_version, true), (LAST_RELEASED_RULES, false)] {
+        let mut cluster = network.cluster.clone();
+        cluster.state.rules_version = rules;
+        let back = set(1, Some(eni(2)), 1);
+        assert_eq!(cluster.intends(back, Cause::Failback, &seen).is_ok(), is_accepted, "{rules}");
+    }
+}
+
+#[test]
+fn a_route_leaves_a_partial_fault_only_if_its_replies_are_seen_to_get_back() {
+    let drops_syns = |hop: &Hop| hop.gateway == 1 && FAULTS[1].1(hop);
+    for (has_firewalls, moves) in [(true, 0), (false, 3)] {
+        let mut network = Network { has_firewalls, ..with_static_return_routes() };
+        assert_eq!(network.run(STEADY_MS, drops_syns), vec![Cause::Failover; moves], "{has_firewalls}");
+    }
+}
+
+#[test]
+fn packets_that_are_lost_through_every_path_move_nothing() {
+    proves("forwarded.needs-a-difference");
+    for packet in [Packet::FullSize, Packet::Syn] {
+        let mut network = Network::steady();
+        assert_eq!(network.run(STEADY_MS, |hop| hop.stage == Stage::Returned && hop.packet == packet), []);
+    }
+}
+
+/// So many that their probes take turns. All are at home on the first tunnel.
+fn with_many_subnets() -> Network {
+    Network::with(|policy| {
+        policy.routes = (1..=12).filter(|n| *n != 3).map(|n| a_route(n, &[1, 2])).collect()
+    })
+}
+
+#[test]
+fn all_routes_leave_a_fault_of_several_subnets_unless_their_own_probes_pass() {
+    proves("forwarded.fails-over");
+    for (dropped_subnets, moves) in [(12, 12), (2, 2)] {
+        let mut network = with_many_subnets();
+        let drops =
+            |hop: &Hop| (hop.gateway, hop.stage) == (1, Stage::Forwarded) && hop.route <= dropped_subnets;
+
+        let mut causes = network.run(5_000, drops);
+        assert_eq!(causes.len(), moves, "{dropped_subnets}");
+        causes.extend(network.run(2 * SHOWN_MS, drops));
+        assert_eq!(causes, vec![Cause::Failover; moves], "{dropped_subnets}");
+    }
+}
+
+#[test]
+fn the_rules_of_the_last_release_refuse_a_failover_for_the_probes_of_others() {
+    let mut network = with_many_subnets();
+    network.measure_for(SHOWN_MS, |hop| (hop.gateway, hop.stage) == (1, Stage::Forwarded) && hop.route > 1);
+    let seen = network.seen(&network.cluster);
+
+    for (rules, is_accepted) in [(network.cluster.state.rules_version, true), (LAST_RELEASED_RULES, false)] {
+        let mut cluster = network.cluster.clone();
+        cluster.state.rules_version = rules;
+        assert_eq!(
+            cluster.intends(set(1, Some(eni(1)), 2), Cause::Failover, &seen).is_ok(),
+            is_accepted,
+            "{rules}"
+        );
+    }
+}
+
+#[test]
+fn with_bfd_a_subnet_that_no_path_serves_does_not_split_its_group() {
+    proves("choose.as-a-group");
+    let mut network = Network::with(|policy| (1..=2).for_each(|path| add_session(policy, path)));
+
+    for _ in 0..STEADY_MS / 250 {
+        network.run(250, FAULTS[4].1);
+        assert_eq!(network.cluster.path_of(1), network.cluster.path_of(3), "at {:?}", network.now);
+    }
+}

@@ -1,0 +1,458 @@
+//! What a move must wait for. Nothing here delays the failover from a dead path to one that works.
+
+use super::candidate::{Candidate, Subject};
+use super::group::Site;
+use super::hold::Hold;
+use super::rank::{Criterion, Life, Request};
+use crate::assessment::{Fault, Place, Replies, Source, Suspicion};
+use crate::command::Cause;
+use crate::evidence::Verdict;
+use crate::forwarded::Loss;
+use crate::plan::Situation;
+use crate::planted::{Bug, planted};
+use crate::return_path;
+use crate::state::Assignment;
+use crate::verdict::bgp::{BgpState, BgpStatus};
+use crate::verdict::route::{is_forwarded, probed};
+use crate::verdict::{self, Freshness, Grade, Viability};
+
+/// A path is back when it has been `Up` for this long.
+const BACK_MS: u64 = 1_500;
+
+/// TCP hides a fault of this length from most applications. It can't hide a reset.
+const HIDDEN_BY_TCP_MS: u64 = 3_000;
+
+/// Within this time after a move, its trial is over, and a load that it has brought has degraded the new link.
+const LOAD_SHOWS_MS: u64 = 15_000;
+
+type Waits = Result<(), Hold>;
+
+fn unless(is_held: bool, hold: Hold) -> Waits {
+    if is_held { Err(hold) } else { Ok(()) }
+}
+
+impl<'a> Subject<'a> {
+    pub fn assignment(&self) -> Option<&'a Assignment> {
+        self.situation.state.assignments.get(&self.route.id)
+    }
+
+    /// A route's traffic must show again before its next trial, or nothing could decide that.
+    pub fn has_just_rolled_back(&self) -> bool {
+        self.route.address().is_none()
+            && self.assignment().is_some_and(|last| last.recovers(self.situation.now))
+    }
+
+    /// Whether the route is on its path because another one has failed.
+    fn has_failed_over(&self) -> bool {
+        self.assignment()
+            .is_some_and(|last| matches!(last.cause, Some(Cause::Failover | Cause::UnknownGrace)))
+    }
+
+    fn awaits_trial(&self) -> bool {
+        let trial = self.assignment().and_then(Assignment::open_trial);
+        trial.is_some_and(|trial| trial.arrived.is_some() && (trial.has_evidence() || trial.is_rescue()))
+            || self.plan.trials.awaited.contains(&self.route.id)
+    }
+
+    fn has_own_probe(&self) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        probed(&state.policy, evidence).get(&self.route.id).is_some_and(|(_, fact)| fact.state == Verdict::Up)
+    }
+}
+
+/// A move that a route considers.
+pub(super) struct Move<'a, 's> {
+    pub subject: Subject<'a>,
+    pub candidates: &'s [Candidate<'a>],
+    pub here: &'s Candidate<'a>,
+    pub to: &'s Candidate<'a>,
+}
+
+impl Move<'_, '_> {
+    /// Whether the route has any cause to want the new path.
+    pub fn is_wanted(&self) -> bool {
+        let mut differences = self.to.rank.differences(&self.here.rank);
+        differences.any(|(criterion, order)| order.is_gt() && self.cause(criterion).is_some())
+    }
+
+    /// The cause of a move to a path that is better in this criterion. `None` if that only orders the paths to which a route goes anyway.
+    pub fn cause(&self, criterion: Criterion) -> Option<Cause> {
+        let Subject { situation, route, .. } = self.subject;
+        match criterion {
+            Criterion::Life | Criterion::Damage => Some(Cause::Failover),
+            Criterion::Suspicion => Some(Cause::Rescue),
+            Criterion::Readiness => Some(Cause::UnknownGrace),
+            Criterion::Drain => Some(Cause::Drain),
+            Criterion::Request if self.to.rank.request == Request::Asked => {
+                situation.state.requested_paths(&route.id).next().map(|(_, cause)| cause)
+            }
+            Criterion::Following if self.has_left_followed_path() => Some(Cause::Failback),
+            Criterion::Following => Some(Cause::Follow),
+            Criterion::ReturnPath if self.rejoins_replies() => Some(Cause::Failback),
+            Criterion::Link if self.here.judgement.grade == Grade::Bad => Some(Cause::BadLine),
+            Criterion::Preference => Some(Cause::Failback),
+            _ => None,
+        }
+    }
+
+    /// What speaks against a path that is worse in this criterion. `None` if the move may be tried all the same.
+    pub fn objection(&self, criterion: Criterion) -> Option<Hold> {
+        let to = self.to;
+        Some(match criterion {
+            Criterion::Life | Criterion::Readiness | Criterion::Suspicion => self.not_up(),
+            Criterion::Damage => Hold::Fault(to.fault()?.clone()),
+            Criterion::Restart => Hold::Restarting,
+            Criterion::HoldDown if self.rejoins_replies() => return None,
+            Criterion::HoldDown => self.held_down(),
+            Criterion::Drain => Hold::Drained,
+            Criterion::Request | Criterion::Following => Hold::WantedHere,
+            Criterion::ReturnPath if self.may_try_asymmetry() => return None,
+            Criterion::ReturnPath => Hold::Asymmetric,
+            Criterion::Link => self.flaw().unwrap_or(Hold::NotClearlyBetter),
+            Criterion::Preference => Hold::NotClearlyBetter,
+        })
+    }
+
+    /// A route's own probe ends a failed trial within seconds. And no gateway sees the replies that take a link such as Direct Connect, so
+    /// nothing but a trial can show whether they get back.
+    fn may_try_asymmetry(&self) -> bool {
+        self.subject.has_own_probe() || self.here.path.gateway.is_none()
+    }
+
+    pub fn why_unusable(&self) -> Hold {
+        if self.to.rank.is_available { self.not_up() } else { Hold::Restarting }
+    }
+
+    pub fn damping(&self, criterion: Criterion, cause: Cause) -> Waits {
+        let is_needed = matches!(criterion, Criterion::Life | Criterion::Readiness);
+        unless(!is_needed && self.subject.has_just_rolled_back(), Hold::OnTrial)?;
+
+        match (cause, criterion) {
+            (Cause::Failover, Criterion::Life) => self.failover(),
+            (Cause::Failover, _) => self.here.fault().map_or(Ok(()), |fault| self.leave_fault(fault)),
+            (Cause::Rescue, _) => self.rescue(),
+            (Cause::UnknownGrace, _) => self.leave_unknown(),
+            (Cause::Drain, _) => self.drain(),
+            (Cause::Pin, _) if self.subject.has_failed_over() => {
+                self.planned().and(self.recovery(self.wait_ms()))
+            }
+            (Cause::BadLine, _) => self.leave_degraded_link(),
+            (Cause::Failback, Criterion::ReturnPath) => self.rejoin(),
+            (Cause::Failback, _) => self.fail_back(),
+            _ => self.planned(),
+        }
+    }
+
+    fn not_up(&self) -> Hold {
+        Hold::NotUp { verdict: self.to.judgement.verdict, reasons: self.to.judgement.reasons.clone() }
+    }
+
+    fn held_down(&self) -> Hold {
+        let Situation { state, now, .. } = *self.subject.situation;
+        Hold::HeldDown {
+            left_ms: state.held_down_until(self.to.id(), now).map_or(0, |until| until.since_ms(now)),
+        }
+    }
+
+    /// The present path is `Down`.
+    fn failover(&self) -> Waits {
+        let Self { here, to, .. } = *self;
+        unless(planted(Bug::HeldDown) && self.has_moved_lately(), Hold::OnTrial)?;
+
+        match to.judgement.viability {
+            Viability::Opening => return Err(self.not_up()),
+            Viability::Failing if planted(Bug::DeadIsNoWorse) => return Err(self.not_up()),
+            Viability::Dead | Viability::Failing => {}
+            Viability::Unsure => self.last_resort()?,
+            Viability::Standby | Viability::Works => {
+                unless(to.judgement.shares_fault_of(here.judgement), Hold::SharedFault)?;
+            }
+        }
+
+        let may_be_blip = here.rank.life == Life::Failing && here.judgement.for_ms < HIDDEN_BY_TCP_MS;
+        unless(may_be_blip && self.subject.group.site == Site::BehindNat, Hold::MayBeBlip)
+    }
+
+    /// Only a planted bug asks this.
+    fn has_moved_lately(&self) -> bool {
+        let Situation { state, now, .. } = *self.subject.situation;
+        let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&self.subject.route.id, now));
+        let last = self.subject.assignment().and_then(|assignment| assignment.moves.back());
+        last.is_some_and(|at| now.since_ms(*at) < wait_ms)
+    }
+
+    /// The new path is `Unknown`.
+    fn last_resort(&self) -> Waits {
+        let Situation { state, evidence, .. } = *self.subject.situation;
+        let works = |other: &Candidate<'_>| other.judgement.verdict == Verdict::Up && other.rank.is_available;
+        if self.here.rank.life != Life::Alive && self.candidates.iter().any(works) {
+            return Err(self.not_up());
+        }
+
+        // Only its node opens the tunnel of an address. So that stays with a gateway that lives, and may get replies again.
+        let node = state.policy.node_of_path(self.to.id());
+        let is_silent =
+            node.is_some_and(|node| verdict::freshness(&state.policy, evidence, node) != Freshness::Fresh);
+        if is_silent && self.subject.route.address().is_some() && self.here.rank.life != Life::Dead {
+            return Err(self.not_up());
+        }
+
+        verdict::undecided(&state.policy, evidence, self.to.path)
+            .map_or(Ok(()), |why| Err(Hold::Undecided(why)))
+    }
+
+    /// The present path is `Up`, and loses more probes than the new one.
+    fn leave_fault(&self, fault: &Fault) -> Waits {
+        let to = self.to;
+        if to.judgement.verdict != Verdict::Up {
+            let loses_all =
+                fault.loss == Loss::Everything && matches!(fault.source, Source::ForwardedProbe { .. });
+            if !loses_all || to.judgement.viability != Viability::Unsure || planted(Bug::SilentStandbyUnused)
+            {
+                return Err(self.not_up());
+            }
+            self.last_resort()?;
+        }
+
+        unless(to.judgement.assessed.is_pending(), Hold::Pending)?;
+        unless(self.would_lose_replies(fault), Hold::Asymmetric)?;
+        unless(
+            !to.rank.is_trusted && !to.findings.reaches_host && !self.may_try_held_path(fault),
+            self.held_down(),
+        )
+    }
+
+    /// Whether some traffic may still pass here, and a move would part it from its replies.
+    fn would_lose_replies(&self, fault: &Fault) -> bool {
+        let Self { here, to, subject, .. } = *self;
+        let policy = &subject.situation.state.policy;
+        let is_untold = match subject.group.site {
+            Site::Untold => true,
+            Site::FollowsGroup => return_path::can_tell(policy, here.id()).is_err(),
+            Site::FollowsRoute | Site::BehindNat => false,
+        };
+        if !is_untold || here.rank.place < to.rank.place {
+            return false;
+        }
+
+        if fault.source == Source::LinkPings {
+            // The gateway may drop only these pings.
+            let drops_users = here.judgement.assessed.connections.values().any(|seen| seen.dropped.is_some());
+            return !drops_users || planted(Bug::OneWayIgnored);
+        }
+        fault.loss < Loss::Everything && to.replies == Some(Replies::Missing)
+    }
+
+    /// A held path may lose the replies again as soon as it is used. So a group goes there only if it has not lost as much there, and ends on
+    /// the best of its paths. One that loses everything also tries once in each outage, or always if its gateway forwards none of it.
+    fn may_try_held_path(&self, fault: &Fault) -> bool {
+        let is_new = fault.began_after_arrival(self.subject.situation.now.since_ms(self.subject.group.moved));
+        let lost_here = self.here.findings.lost_in_use;
+
+        match self.to.findings.lost_before {
+            _ if fault.loss == Loss::Everything && (is_new || fault.place == Place::Outbound) => true,
+            _ if planted(Bug::WorseStandbyKept) => false,
+            None => is_new || lost_here.is_some(),
+            lost_there => lost_there < lost_here,
+        }
+    }
+
+    /// A route's own probe is lost on the present path. The move is a trial, because the probed host may be dead.
+    fn rescue(&self) -> Waits {
+        let Self { here, to, subject, .. } = *self;
+        let Subject { situation, plan, route, .. } = subject;
+        if !plan.is_usable(situation.state, route, to.id()) {
+            return Err(self.why_unusable());
+        }
+
+        let is_worth_a_try = match here.judgement.assessed.suspicions.get(&route.id) {
+            Some(Suspicion::Neighbour { to: refuge, .. }) => refuge == to.id() && plan.is_up(refuge),
+            // Nothing can test the standby of an address. And a dead host is no reason to use a gateway on which somebody works.
+            Some(Suspicion::OwnProbe { is_repeated, .. }) => {
+                let is_sound = route.address().is_some() || to.judgement.is_sound();
+                is_sound && to.fault().is_none() && (to.rank.is_in_service || !is_repeated)
+            }
+            None => false,
+        };
+        unless(!is_worth_a_try, Hold::NoBetter)
+    }
+
+    /// The present path is `Unknown`. A silent node is no fault, so the route stays while anything shows that its gateway forwards.
+    fn leave_unknown(&self) -> Waits {
+        let Self { here, to, subject, .. } = *self;
+        let Situation { state, evidence, .. } = *subject.situation;
+        let keeps_replies = subject.plan.keeps_return_traffic(&subject.route.id, here.id());
+        unless(keeps_replies, Hold::KeepsReturnTraffic(here.id().clone()))?;
+
+        let carries = here.judgement.assessed.carries;
+        let has_site_left = to.replies == Some(Replies::OfHost) && subject.group.site != Site::BehindNat;
+        let forwards =
+            is_forwarded(&state.policy, evidence, here.id()) == Some(true) && carries != Some(false);
+        unless(forwards && !has_site_left, Hold::StillForwards(here.id().clone()))?;
+
+        let is_worse = match carries {
+            Some(carries) => carries && state.is_distrusted(to.path),
+            None => !to.rank.is_trusted && to.replies != Some(Replies::OfHost),
+        };
+        unless(is_worse, self.held_down())?;
+
+        let left_ms = state.policy.timing.unknown_grace_ms.saturating_sub(here.judgement.for_ms);
+        unless(left_ms > 0, Hold::Grace { left_ms })
+    }
+
+    /// What each move waits for that nothing forces.
+    fn planned(&self) -> Waits {
+        self.is_open()?;
+        unless(self.to.judgement.assessed.is_pending(), Hold::Pending)?;
+        unless(!self.to.rank.is_trusted, self.held_down())
+    }
+
+    fn is_open(&self) -> Waits {
+        let Self { here, to, subject, .. } = *self;
+        if !to.rank.is_ready || !to.rank.is_available {
+            return Err(self.why_unusable());
+        }
+        unless(!to.rank.is_in_service, Hold::Drained)?;
+
+        if let Some(fault) = subject.plan.fault_beyond(&subject.route.id, to.id(), here.id()) {
+            return Err(Hold::Fault(fault.clone()));
+        }
+        unless(self.lacks_bgp(), Hold::NoBgpSession)
+    }
+
+    /// Whether the new path has lost its BGP session, and another one has not. The replies could not follow.
+    fn lacks_bgp(&self) -> bool {
+        let Situation { state, evidence, .. } = *self.subject.situation;
+        let session = |path: &Candidate<'_>| Some(BgpStatus::of(&state.policy, evidence, path.id())?.state);
+        let speaks_bgp = |other: &Candidate<'_>| {
+            session(other) == Some(BgpState::Established) && other.judgement.verdict == Verdict::Up
+        };
+
+        matches!(session(self.to), Some(BgpState::Lost | BgpState::SiteWithdrawn))
+            && self.candidates.iter().any(speaks_bgp)
+    }
+
+    fn drain(&self) -> Waits {
+        self.planned()?;
+        match self.to.judgement.why_bad() {
+            Some(why) if self.here.judgement.grade != Grade::Bad => Err(Hold::Degraded(why.clone())),
+            _ => Ok(()),
+        }
+    }
+
+    /// Traffic still flows on a degraded link. So the route leaves it only for one that is measured to be better.
+    fn leave_degraded_link(&self) -> Waits {
+        let Self { here, to, subject, .. } = *self;
+        let Situation { state, evidence, .. } = *subject.situation;
+        unless(subject.route.address().is_some(), Hold::Address)?;
+        self.planned()?;
+        unless(to.rank.place < here.rank.place && self.has_brought_its_load(), Hold::LoadMovesAlong)?;
+
+        if !verdict::line::is_clearly_better(&state.policy, evidence, to.path, here.path) {
+            let caveat = to.judgement.caveat.map(|caveat| Hold::Flaw(caveat.say(to.id())));
+            return Err(caveat.unwrap_or(Hold::NotClearlyBetter));
+        }
+        unless(subject.awaits_trial(), Hold::OnTrial)
+    }
+
+    /// Whether the route has just left a link that it prefers, and that link is good without it. Only a congested one recovers so soon.
+    fn has_brought_its_load(&self) -> bool {
+        let now = self.subject.situation.now;
+        let has_just_left = self.subject.assignment().is_some_and(|last| {
+            last.cause == Some(Cause::BadLine) && now.since_ms(last.since) < LOAD_SHOWS_MS
+        });
+
+        let mut preferred = self.candidates.iter().filter(|other| other.rank.place > self.here.rank.place);
+        has_just_left
+            && preferred
+                .any(|other| other.judgement.verdict == Verdict::Up && other.judgement.grade == Grade::Good)
+    }
+
+    /// Whether the route has failed over, and the followed cluster has not selected a path since.
+    fn has_left_followed_path(&self) -> bool {
+        let Subject { situation, route, .. } = self.subject;
+        let both = situation.state.preferred_path(route).zip(self.subject.assignment());
+        self.subject.has_failed_over() && both.is_some_and(|((_, theirs), own)| theirs.noted < own.index)
+    }
+
+    /// Whether the route has failed over, and its replies take the new path. Behind firewalls, it has no traffic until it does so, too.
+    fn rejoins_replies(&self) -> bool {
+        let Self { here, to, subject, .. } = *self;
+        let is_measured = matches!(to.replies, Some(Replies::OfRouter | Replies::OfHost));
+        // Other routes have sat out the fault there, so the gateway has withdrawn nothing.
+        let is_certain = subject.group.site == Site::FollowsGroup
+            && subject.plan.groups.is_kept_home(to.id())
+            && return_path::can_tell(&subject.situation.state.policy, to.id()).is_ok()
+            && to.rank.is_trusted
+            && !to.judgement.assessed.is_pending();
+
+        let is_nearer = to.rank.rivals > here.rank.rivals && to.rank.place > here.rank.place;
+        is_nearer && subject.has_failed_over() && (is_measured || is_certain)
+    }
+
+    /// No hold-down delays this.
+    fn rejoin(&self) -> Waits {
+        self.may_fail_back()?;
+        self.is_open()?;
+        self.recovery(self.wait_ms().min(BACK_MS))?;
+        unless(self.subject.awaits_trial(), Hold::OnTrial)
+    }
+
+    fn fail_back(&self) -> Waits {
+        self.may_fail_back()?;
+        self.planned()?;
+        self.recovery(self.wait_ms())?;
+
+        let here = self.here.judgement;
+        let is_flawless = here.verdict == Verdict::Up && here.grade != Grade::Bad && here.caveat.is_none();
+        if let Some(caveat) = self.to.judgement.caveat.filter(|_| is_flawless) {
+            return Err(Hold::Flaw(caveat.say(self.to.id())));
+        }
+        unless(self.subject.awaits_trial(), Hold::OnTrial)
+    }
+
+    fn may_fail_back(&self) -> Waits {
+        let Subject { situation, route, group, .. } = self.subject;
+        unless(route.address().is_some(), Hold::Address)?;
+        unless(situation.state.policy.manual_failback, Hold::ManualFailback)?;
+        unless(group.site == Site::BehindNat, Hold::BehindNat)
+    }
+
+    fn wait_ms(&self) -> u64 {
+        let Situation { state, now, .. } = *self.subject.situation;
+        state.failback_wait_ms(self.to.id(), now)
+    }
+
+    /// The new path must have been well for so long.
+    fn recovery(&self, wait_ms: u64) -> Waits {
+        let up_ms = self.recovered_ms();
+        unless(up_ms < wait_ms, Hold::Recovering { up_ms, wait_ms })?;
+
+        // The probes of an address's standby say nothing.
+        let Situation { state, evidence, .. } = *self.subject.situation;
+        let flaw = verdict::failback_blocked(&state.policy, evidence, self.to.path, wait_ms);
+        flaw.filter(|_| self.to.judgement.verdict == Verdict::Up).map_or(Ok(()), |why| Err(Hold::Flaw(why)))
+    }
+
+    fn flaw(&self) -> Option<Hold> {
+        let Situation { state, evidence, .. } = *self.subject.situation;
+        let blocked = verdict::failback_blocked(&state.policy, evidence, self.to.path, 0);
+        blocked.or_else(|| Some(self.to.judgement.caveat?.say(self.to.id()))).map(Hold::Flaw)
+    }
+
+    /// For how long the new path has been `Up` again. After a failover its gateway holds the BFD session down, which then says nothing. On a
+    /// long link the pings notice the fault only later, so they would say that there was none. Nor do they notice one of forwarding.
+    fn recovered_ms(&self) -> u64 {
+        let Subject { situation, plan, route, .. } = self.subject;
+        let up_ms = self.to.judgement.for_ms;
+        let may_have_stayed_up = return_path::can_tell(&situation.state.policy, self.to.id()).is_ok()
+            || plan.assessment(&route.id, self.to.id()).is_some();
+
+        match self.subject.assignment() {
+            Some(last) if last.cause == Some(Cause::Failover) && may_have_stayed_up => {
+                up_ms.min(situation.now.since_ms(last.since))
+            }
+            _ => up_ms,
+        }
+    }
+}

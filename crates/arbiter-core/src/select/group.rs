@@ -1,0 +1,243 @@
+//! Which routes move together, and how their site can follow.
+//!
+//! BFD tells a router only whether to use a tunnel at all. So the replies of all routes with the same paths move together, and a fault of
+//! one is a fault of all. Each other route is a group of its own.
+
+use crate::assessment::{Assessment, Fault};
+use crate::destination::Destination;
+use crate::evidence::Evidence;
+use crate::forwarded::{Loss, loss_of};
+use crate::ids::{PathId, RouteId};
+use crate::policy::{Policy, Route};
+use crate::return_path;
+use crate::state::{Assignment, ClusterState};
+use crate::time::LogMs;
+use crate::verdict::Judgement;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What becomes of the replies when a route moves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Site {
+    /// They follow when all routes have left the path: BFD, or BGP without `subnets`.
+    FollowsGroup,
+    /// They follow each route: BGP, a following cluster, or they have no other way.
+    FollowsRoute,
+    /// Nothing can tell the routers. They leave a tunnel only if they find it dead.
+    Untold,
+    /// They follow by themselves, but each move resets the connections.
+    BehindNat,
+}
+
+/// What a group loses on a path. The greater one is worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Damage {
+    pub loss: Loss,
+    /// How many routes lose that much.
+    pub routes: usize,
+}
+
+/// What the members of a group have found on one of their paths.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Findings {
+    pub worst: Option<(Damage, Fault)>,
+    /// The worst of those losses that were measured with the route on this path.
+    pub lost_in_use: Option<Loss>,
+    /// The worst loss when a member last left it.
+    pub lost_before: Option<Loss>,
+    /// A host replies to each member that is probed.
+    pub reaches_host: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Group {
+    pub site: Site,
+    pub findings: BTreeMap<PathId, Findings>,
+    /// When a member has last been moved.
+    pub moved: LogMs,
+}
+
+/// The group of each route.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Groups {
+    all: Vec<Group>,
+    places: BTreeMap<RouteId, usize>,
+    /// The paths on which a route is at home that no operator holds there. The site keeps replying through them.
+    kept_homes: BTreeSet<PathId>,
+}
+
+impl Groups {
+    pub(crate) fn of(state: &ClusterState, evidence: &Evidence, paths: &BTreeMap<PathId, Judgement>) -> Self {
+        let facts = Facts { state, evidence, paths };
+        let sites = Sites::of(&state.policy, evidence);
+        let mut groups = Self { kept_homes: kept_homes(state), ..Self::default() };
+
+        let mut together: BTreeMap<&[PathId], Vec<&Route>> = BTreeMap::new();
+        for route in &state.policy.routes {
+            match sites.of_route(route) {
+                Site::FollowsGroup => together.entry(&route.paths).or_default().push(route),
+                site => groups.add(&[route], facts.group(site, &[route], &[])),
+            }
+        }
+
+        let signalled: Vec<&Route> = together.values().flatten().copied().collect();
+        for members in together.values() {
+            groups.add(members, facts.group(Site::FollowsGroup, members, &signalled));
+        }
+        groups
+    }
+
+    fn add(&mut self, members: &[&Route], group: Group) {
+        self.places.extend(members.iter().map(|route| (route.id.clone(), self.all.len())));
+        self.all.push(group);
+    }
+
+    pub(super) fn of_route(&self, route: &RouteId) -> Option<&Group> {
+        self.all.get(*self.places.get(route)?)
+    }
+
+    pub(crate) fn site(&self, route: &RouteId) -> Option<Site> {
+        self.of_route(route).map(|group| group.site)
+    }
+
+    /// Whether nothing can tell the routers of this route's site that it has moved.
+    pub fn is_untold(&self, route: &RouteId) -> bool {
+        self.site(route) == Some(Site::Untold)
+    }
+
+    pub(super) fn is_kept_home(&self, path: &PathId) -> bool {
+        self.kept_homes.contains(path)
+    }
+
+    fn worst(&self, route: &RouteId, path: &PathId) -> Option<&(Damage, Fault)> {
+        self.of_route(route)?.findings.get(path)?.worst.as_ref()
+    }
+
+    /// The worst fault of the route's group on this path.
+    pub fn fault(&self, route: &RouteId, path: &PathId) -> Option<&Fault> {
+        self.worst(route, path).map(|(_, fault)| fault)
+    }
+
+    /// The same, if the group loses more there than on the other path.
+    pub(crate) fn fault_beyond(&self, route: &RouteId, path: &PathId, other: &PathId) -> Option<&Fault> {
+        let (damage, fault) = self.worst(route, path)?;
+        let known = self.worst(route, other).map(|(known, _)| known);
+        (Some(damage) > known).then_some(fault)
+    }
+}
+
+/// What decides how sites follow.
+struct Sites<'a> {
+    policy: &'a Policy,
+    /// The paths whose gateway can tell its router of a move.
+    signalled: BTreeSet<&'a PathId>,
+    /// For each path whose gateway masquerades: the most specific destination of a connection that shows it.
+    masqueraded: BTreeMap<&'a PathId, Destination>,
+    has_follower: bool,
+}
+
+impl<'a> Sites<'a> {
+    fn of(policy: &'a Policy, evidence: &Evidence) -> Self {
+        let paths = policy.paths.iter().map(|path| &path.id);
+        Self {
+            policy,
+            signalled: paths
+                .clone()
+                .filter(|path| return_path::is_signalled(policy, evidence, path))
+                .collect(),
+            masqueraded: paths
+                .filter_map(|path| Some((path, masqueraded(policy, evidence, path)?)))
+                .collect(),
+            has_follower: evidence.nodes.values().any(|facts| facts.has_follower),
+        }
+    }
+
+    /// A gateway that has just started has neither a session nor a connection. So any path of the route may show the kind of its site.
+    fn of_route(&self, route: &Route) -> Site {
+        let is_masqueraded =
+            |path| self.masqueraded.get(path).is_some_and(|to| route.network().as_ref() == Some(to));
+
+        if route.paths.iter().any(is_masqueraded) {
+            Site::BehindNat
+        } else if self.has_follower || !return_path::has_way_back(self.policy, route) {
+            Site::FollowsRoute
+        } else if !route.paths.iter().any(|path| self.signalled.contains(path)) {
+            Site::Untold
+        } else if return_path::shares_way_back(self.policy, route) {
+            Site::FollowsGroup
+        } else {
+            Site::FollowsRoute
+        }
+    }
+}
+
+fn masqueraded(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<Destination> {
+    let host = evidence.nodes.get(&policy.node_of_path(path)?)?.masquerades_to?;
+    let containing = policy.destinations().iter().filter(|destination| destination.contains(host.into()));
+    containing.max_by_key(|destination| destination.prefix_len()).cloned()
+}
+
+struct Facts<'a> {
+    state: &'a ClusterState,
+    evidence: &'a Evidence,
+    paths: &'a BTreeMap<PathId, Judgement>,
+}
+
+impl Facts<'_> {
+    /// The replies to `neighbours` leave their home path only when this group has left it, too. So their faults there count.
+    fn group(&self, site: Site, members: &[&Route], neighbours: &[&Route]) -> Group {
+        let own_paths = members.first().map_or(&[][..], |first| &first.paths);
+
+        let mut findings = BTreeMap::new();
+        for path in own_paths {
+            let is_at_home = |other: &&Route| other.paths.first() == Some(path) && other.paths != own_paths;
+            let concerned = members.iter().copied().chain(neighbours.iter().copied().filter(is_at_home));
+            findings.insert(path.clone(), self.findings(concerned, path));
+        }
+
+        let assignments = members.iter().filter_map(|route| self.state.assignments.get(&route.id));
+        Group { site, findings, moved: assignments.map(Assignment::called).max().unwrap_or_default() }
+    }
+
+    fn findings<'r>(&self, routes: impl Iterator<Item = &'r Route>, path: &PathId) -> Findings {
+        let mut findings = Findings::default();
+        let mut reaches_host = None;
+        let mut faults = Vec::new();
+
+        for route in routes {
+            let assignment = self.state.assignments.get(&route.id);
+            let lost_before = assignment.and_then(|assignment| assignment.losses.get(path).copied());
+            findings.lost_before = findings.lost_before.max(lost_before);
+
+            let Some(assessment) = self.assessment(route, path) else { continue };
+            *reaches_host.get_or_insert(true) &= assessment.reaches_host();
+            if let Some(fault) = assessment.fault() {
+                let lost_in_use = loss_of(self.state, self.evidence, route, path).min(Some(fault.loss));
+                findings.lost_in_use = findings.lost_in_use.max(lost_in_use);
+                faults.push(fault);
+            }
+        }
+
+        findings.reaches_host = reaches_host == Some(true);
+        findings.worst = faults.iter().max().map(|worst| {
+            let routes = faults.iter().filter(|fault| fault.loss == worst.loss).count();
+            (Damage { loss: worst.loss, routes }, Fault::clone(worst))
+        });
+        findings
+    }
+
+    fn assessment(&self, route: &Route, path: &PathId) -> Option<&Assessment> {
+        self.paths.get(path)?.assessed.routes.get(&route.id)
+    }
+}
+
+fn kept_homes(state: &ClusterState) -> BTreeSet<PathId> {
+    let mut homes = BTreeSet::new();
+    for route in &state.policy.routes {
+        let Some(assignment) = state.assignments.get(&route.id) else { continue };
+        let could_leave = route.paths.len() > 1 && state.requested_paths(&route.id).next().is_none();
+        if could_leave && route.paths.first() == Some(&assignment.path) {
+            homes.insert(&assignment.path);
+        }
+    }
+    homes.into_iter().cloned().collect()
+}
