@@ -12,7 +12,7 @@ jobs:
   release:
     runs-on: ubuntu-latest
     # Whoever wants to reproduce the files needs the same versions of Rust, dpkg and rpm.
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     environment: release
     timeout-minutes: 240
     steps:

@@ -50,8 +50,8 @@ impl Packet {
         bytes[3] = PACKET_BYTES as u8;
         // The last four bytes stay zero: echo packets are not wanted.
         let words = [self.my_discriminator, self.your_discriminator, self.min_tx_us, self.min_rx_us];
-        for (place, word) in bytes[4..].chunks_exact_mut(4).zip(words) {
-            place.copy_from_slice(&word.to_be_bytes());
+        for (place, word) in bytes[4..].as_chunks_mut().0.iter_mut().zip(words) {
+            *place = word.to_be_bytes();
         }
         bytes
     }

@@ -19,7 +19,6 @@
 use arbiter_https::names::Names;
 use arbiter_https::proxy::{self, Proxy};
 use aws_smithy_runtime_api::box_error::BoxError;
-use aws_smithy_runtime_api::client::connection::{CaptureSmithyConnection, ConnectionMetadata};
 use aws_smithy_runtime_api::client::http::{
     HttpClient, HttpConnector, HttpConnectorFuture, HttpConnectorSettings, SharedHttpConnector,
 };
@@ -28,8 +27,8 @@ use aws_smithy_runtime_api::client::result::ConnectorError;
 use aws_smithy_runtime_api::client::runtime_components::RuntimeComponents;
 use aws_smithy_types::body::SdkBody;
 use futures::future::BoxFuture;
+use hyper::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
-use hyper::{Request, Uri};
 use hyper_rustls::HttpsConnector;
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client;
@@ -105,30 +104,20 @@ impl HttpConnector for Sockets {
             Ok(request) => request,
             Err(error) => return HttpConnectorFuture::ready(Err(ConnectorError::user(error.into()))),
         };
-        let_sdk_retire_connection(&mut request);
+        let used = capture_connection(&mut request);
         let answer = self.client.request(request);
         HttpConnectorFuture::new(async move {
             let answer = answer.await.map_err(|error| ConnectorError::io(error.into()))?;
+            // After an answer like 503, the next call takes another connection, which may lead to another server.
+            if answer.status().is_server_error()
+                && let Some(connection) = used.connection_metadata().as_ref()
+            {
+                connection.poison();
+            }
             HttpResponse::try_from(answer.map(SdkBody::from_body_1_x))
                 .map_err(|error| ConnectorError::other(error.into(), None))
         })
     }
-}
-
-/// After an answer like 503 the SDK uses another connection for the next call, which may lead to another server.
-fn let_sdk_retire_connection(request: &mut Request<SdkBody>) {
-    let used = capture_connection(request);
-    let Some(asked) = request.extensions().get::<CaptureSmithyConnection>() else { return };
-    asked.set_connection_retriever(move || {
-        let used = used.clone();
-        used.connection_metadata().as_ref()?;
-        let retire = move || {
-            if let Some(connected) = used.connection_metadata().as_ref() {
-                connected.poison();
-            }
-        };
-        Some(ConnectionMetadata::builder().proxied(false).poison_fn(retire).build())
-    });
 }
 
 /// How long the kernel may try to deliver written data, in milliseconds. 0 until the first change: the kernel's default.

@@ -17,6 +17,10 @@ pub fn authorities() -> RootCertStore {
 }
 
 pub fn client_tls(authorities: &RootCertStore) -> Result<ClientConfig, String> {
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum key exchange, and the provider that has one needs cmake"
+    )]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.map_err(|err| error_chain(&err))?;

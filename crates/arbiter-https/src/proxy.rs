@@ -96,7 +96,8 @@ impl Rules {
         let except = format!("{LOOPBACK},{}", except.replace(char::is_whitespace, ","));
         let uri: Uri = url.parse().ok()?;
         uri.host().filter(|_| matches!(uri.scheme_str(), Some("http" | "https")))?;
-        Some(Self { matcher: Matcher::builder().https(url.clone()).no(except.clone()).build(), url, except })
+        let matcher = Matcher::builder().https(url.clone()).no(except.clone()).build_strict().ok()?;
+        Some(Self { matcher, url, except })
     }
 }
 

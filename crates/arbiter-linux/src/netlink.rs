@@ -48,7 +48,8 @@ fn dump(
     each: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<()> {
     let protocol = protocol.map_or(RouteProtocol::Unspec, RouteProtocol::from);
-    let wanted = RouteMessageBuilder::<Ipv4Addr>::new().table_id(table.unwrap_or(0)).protocol(protocol);
+    let wanted =
+        RouteMessageBuilder::<Ipv4Addr>::new_static().table_id(table.unwrap_or(0)).protocol(protocol);
     match request(GetRoute(wanted.build()), NLM_F_DUMP, each) {
         // A table without routes does not exist.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -104,7 +104,7 @@ impl Outboxes {
         if !attempts.is_empty() {
             outbox.sending.spawn(send(Arc::clone(host), receiver.clone(), attempts, self.waits.clone(), now));
         }
-        Some(outbox.queue.owed()).filter(|_| outbox.sending.is_empty() || outbox.queue.has_failures())
+        (outbox.sending.is_empty() || outbox.queue.has_failures()).then(|| outbox.queue.owed())
     }
 }
 

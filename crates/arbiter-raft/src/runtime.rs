@@ -4,11 +4,10 @@
 
 use futures::FutureExt as _;
 use openraft::AsyncRuntime;
-use openraft_rand::rngs::StdRng;
-use openraft_rand::{Rng, SeedableRng, TryRng};
 use openraft_rt_tokio::TokioRuntime;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng, TryRng};
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
 
@@ -40,17 +39,17 @@ impl SeededRng {
 }
 
 impl TryRng for SeededRng {
-    type Error = Infallible;
+    type Error = !;
 
-    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+    fn try_next_u32(&mut self) -> Result<u32, !> {
         Ok(self.with(|rng| rng.next_u32()))
     }
 
-    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+    fn try_next_u64(&mut self) -> Result<u64, !> {
         Ok(self.with(|rng| rng.next_u64()))
     }
 
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), !> {
         self.with(|rng| rng.try_fill_bytes(bytes))
     }
 }

@@ -16,6 +16,10 @@ pub(crate) enum TlsSide {
 }
 
 /// The cryptography provider: ring.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, and the provider that has one needs cmake"
+)]
 pub(crate) fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

@@ -13,8 +13,7 @@
 use futures::StreamExt;
 use std::time::Duration;
 use zbus::message::Type;
-use zbus::zvariant::{OwnedFd, Value};
-use zbus::{Connection, MatchRule, MessageStream};
+use zbus::{Connection, MatchRule, MessageStream, OwnedFd, Variant};
 
 const SERVICE: &str = "org.freedesktop.login1";
 const OBJECT: &str = "/org/freedesktop/login1";
@@ -58,7 +57,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection to the D-Bus of this host.
 pub(crate) async fn system_bus() -> zbus::Result<Connection> {
-    zbus::connection::Builder::system()?.method_timeout(ANSWER_TIMEOUT).build().await
+    zbus::connection::Builder::system().method_timeout(ANSWER_TIMEOUT).build().await
 }
 
 /// Holds the lock, and tells the node when the host shuts down. Connects again when the connection is lost. Never ends.
@@ -178,11 +177,11 @@ impl<G: HostEvents + Sync> Watch<G> {
 async fn signals(bus: &Connection) -> zbus::Result<MessageStream> {
     let rule = MatchRule::builder()
         .msg_type(Type::Signal)
-        .sender(SERVICE)?
-        .path(OBJECT)?
-        .interface(MANAGER)?
-        .member("PrepareForShutdown")?
-        .build();
+        .sender(SERVICE)
+        .path(OBJECT)
+        .interface(MANAGER)
+        .member("PrepareForShutdown")
+        .build()?;
     MessageStream::for_match_rule(rule, bus, None).await
 }
 
@@ -190,7 +189,7 @@ async fn is_shutting_down(bus: &Connection) -> zbus::Result<bool> {
     let (properties, named) = ("org.freedesktop.DBus.Properties", (MANAGER, "PreparingForShutdown"));
     let answer = bus.call_method(Some(SERVICE), OBJECT, Some(properties), "Get", &named).await?;
     let body = answer.body();
-    Ok(bool::try_from(body.deserialize::<Value<'_>>()?)?)
+    bool::try_from(body.deserialize::<Variant<'_>>()?)
 }
 
 /// Takes the lock. It lasts until the returned file descriptor is closed.

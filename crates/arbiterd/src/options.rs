@@ -9,7 +9,6 @@ use arbiter_setup::discover::FarEnd;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
-use std::convert::Infallible;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -72,7 +71,7 @@ impl Options {
 }
 
 /// A name without whitespace around it: an environment file with Windows line ends adds a carriage return.
-fn name(text: &str) -> Result<String, Infallible> {
+fn name(text: &str) -> Result<String, !> {
     Ok(text.trim().to_owned())
 }
 

@@ -1,7 +1,5 @@
 //! Runs each target for some rounds, and checks that the driver finds planted bugs.
 
-#![expect(clippy::unwrap_used, reason = "a helper that fails fails its test")]
-
 use arbiter_fuzz::driver;
 use arbiter_fuzz::targets::{PLANTED, TARGETS};
 use serde_json::Value;

@@ -6,7 +6,6 @@
 
 use anyhow::Context;
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
-use std::convert::Infallible;
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -38,7 +37,7 @@ pub struct BoundArgs {
 ///
 /// # Errors
 /// The parent has ended already, or the program can't be started.
-pub fn become_bound(args: &BoundArgs) -> anyhow::Result<Infallible> {
+pub fn become_bound(args: &BoundArgs) -> anyhow::Result<!> {
     set_parent_process_death_signal(Some(Signal::KILL))
         .context("can't request a signal for the end of the parent process")?;
     // The parent may have ended before the request.

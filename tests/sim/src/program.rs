@@ -7,8 +7,8 @@ use crate::cluster::{
 };
 use anyhow::Context;
 use clap::Parser;
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use seeded_rand::rngs::StdRng;
+use seeded_rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;

@@ -1,7 +1,8 @@
 //! Notifications about everything that can change the way of a packet.
 
+use nix::libc::NETLINK_ROUTE;
 use rtnetlink::MulticastGroup;
-use rtnetlink::sys::{AsyncSocket, TokioSocket, protocols::NETLINK_ROUTE};
+use rtnetlink::sys::{AsyncSocket, TokioSocket};
 use rustix::io::Errno;
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 use std::future::poll_fn;
@@ -31,9 +32,9 @@ impl WayChanges {
     /// # Errors
     /// This process may not open a netlink socket.
     pub fn subscribe() -> io::Result<Self> {
-        let mut socket = TokioSocket::new(NETLINK_ROUTE)?;
+        let socket = TokioSocket::new(NETLINK_ROUTE)?;
         set_socket_recv_buffer_size(socket.socket_ref(), BUFFER)?;
-        socket.socket_mut().bind_auto()?;
+        socket.socket_ref().bind_auto()?;
         for group in GROUPS {
             socket.socket_ref().add_membership(group as u32)?;
         }
@@ -45,7 +46,7 @@ impl WayChanges {
     /// # Errors
     /// The socket can't be read.
     pub async fn changed(&mut self) -> io::Result<()> {
-        let mut message = Vec::with_capacity(1);
+        let mut message = [0];
         let mut read = poll_fn(|context| self.socket.poll_recv(context, &mut message)).await;
 
         for _ in 0..READ_MAX {
@@ -54,8 +55,7 @@ impl WayChanges {
                 Err(error) if Errno::from_io_error(&error) != Some(Errno::NOBUFS) => return Err(error),
                 _ => {}
             }
-            message.clear();
-            read = self.socket.socket_ref().recv(&mut message, 0).map(|_| ());
+            read = self.socket.socket_ref().recv(&mut message, 0);
         }
         Ok(())
     }

@@ -3,8 +3,9 @@
 use super::request::exchange;
 use super::run;
 use crate::kernel::KernelError;
+use nix::libc::NETLINK_NETFILTER;
 use rtnetlink::packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NlasIterator};
-use rtnetlink::sys::{Socket, protocols::NETLINK_NETFILTER};
+use rtnetlink::sys::Socket;
 use rustix::io::Errno;
 use std::io;
 use std::net::Ipv4Addr;
@@ -68,13 +69,12 @@ fn request() -> Vec<u8> {
 /// `None` if the source of this connection stays as it is.
 fn destination(message: &[u8]) -> Option<Ipv4Addr> {
     let value = |attributes: &[u8], kind: &u16| {
-        NlasIterator::new(attributes)
-            .map_while(Result::ok)
-            .find(|it| it.kind() == *kind)
-            .map(|it| it.value().to_vec())
+        let found = NlasIterator::new(attributes).ok()?.find(|attribute| attribute.kind_bare() == *kind)?;
+        Some(found.value().to_vec())
     };
     let attributes = message.get(FAMILY.len()..)?;
     let status = u32::from_be_bytes(value(attributes, &STATUS)?.try_into().ok()?);
     let address = DESTINATION.iter().try_fold(attributes.to_vec(), |outer, kind| value(&outer, kind))?;
-    Some(<[u8; 4]>::try_from(address).ok()?.into()).filter(|_| status & SOURCE_TRANSLATED != 0)
+    let address = <[u8; 4]>::try_from(address).ok()?;
+    (status & SOURCE_TRANSLATED != 0).then(|| address.into())
 }

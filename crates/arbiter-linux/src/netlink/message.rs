@@ -3,12 +3,13 @@
 use super::request::damaged;
 use crate::route::KernelRoute;
 use ipnet::Ipv4Net;
+use nix::libc::NETLINK_ROUTE;
 use rtnetlink::RouteMessageBuilder;
 use rtnetlink::packet_core::{NlasIterator, Parseable, parse_u32};
 use rtnetlink::packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteProtocol, RouteType,
 };
-use rtnetlink::sys::{Socket, protocols::NETLINK_ROUTE};
+use rtnetlink::sys::Socket;
 use rustix::net::netdevice::{index_to_name, name_to_index};
 use std::io;
 use std::net::Ipv4Addr;
@@ -46,10 +47,8 @@ pub(super) fn summary(message: &[u8]) -> Option<Summary> {
         protocol: header.protocol.into(),
         type_of_service: header.tos,
     };
-    for attribute in NlasIterator::new(message.get(HEADER..)?) {
-        // The end of a notification may be cut off. The table and the destination come first.
-        let Ok(attribute) = attribute else { break };
-        match attribute.kind() {
+    for attribute in NlasIterator::new(message.get(HEADER..)?).ok()? {
+        match attribute.kind_bare() {
             DESTINATION => {
                 let address = <[u8; 4]>::try_from(attribute.value()).ok()?;
                 summary.destination = Ipv4Net::new(address.into(), header.destination_prefix_length).ok()?;
@@ -95,7 +94,7 @@ pub(super) fn read(message: &[u8]) -> io::Result<Option<KernelRoute>> {
 
 /// Builds the message of a route.
 pub(super) fn write(route: &KernelRoute) -> io::Result<RouteMessage> {
-    let mut message = RouteMessageBuilder::<Ipv4Addr>::new()
+    let mut message = RouteMessageBuilder::<Ipv4Addr>::new_static()
         .table_id(route.table)
         .destination_prefix(route.destination.addr(), route.destination.prefix_len())
         .priority(route.metric)

@@ -1,10 +1,9 @@
 //! A request to the kernel's routing socket, and its answer.
 
-use rtnetlink::packet_core::{
-    NLM_F_REQUEST, NLMSG_DONE, NLMSG_ERROR, NetlinkBuffer, NetlinkMessage, parse_i32,
-};
+use nix::libc::{NETLINK_ROUTE, NLMSG_DONE, NLMSG_ERROR};
+use rtnetlink::packet_core::{Emitable, NLM_F_REQUEST, NetlinkBuffer, NetlinkMessage, parse_i32};
 use rtnetlink::packet_route::RouteNetlinkMessage;
-use rtnetlink::sys::{Socket, protocols::NETLINK_ROUTE};
+use rtnetlink::sys::Socket;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use std::io;
 use std::time::Duration;
@@ -30,12 +29,11 @@ pub(super) fn request(
     // Each request has its own socket, so that the rest of an earlier answer can't be mistaken for this one.
     let socket = Socket::new(NETLINK_ROUTE)?;
     // With strict checks the kernel itself filters the dump.
-    socket.set_netlink_get_strict_chk(true)?;
+    socket.set_netlink_strict_chk(true)?;
     let mut message = NetlinkMessage::from(message);
     message.header.flags = NLM_F_REQUEST | flags;
-    message.finalize();
-    let mut bytes = vec![0; message.buffer_len()];
-    message.serialize(&mut bytes);
+    let mut bytes = Vec::new();
+    message.emit(&mut bytes).map_err(io::Error::other)?;
     exchange(&socket, &bytes, each)
 }
 
@@ -47,14 +45,13 @@ pub(super) fn exchange(
 ) -> io::Result<()> {
     set_socket_timeout(socket, Timeout::Recv, Some(LIMIT))?;
     socket.send(request, 0)?;
-    let mut part = Vec::with_capacity(PART_MAX);
+    let mut part = vec![0; PART_MAX];
     loop {
-        part.clear();
-        socket.recv(&mut part, 0).map_err(late)?;
-        let mut rest = part.as_slice();
+        let received = socket.recv(&mut part, 0).map_err(late)?;
+        let mut rest = &part[..received];
         while !rest.is_empty() {
-            let message = NetlinkBuffer::new_checked(rest).map_err(damaged)?;
-            match message.message_type() {
+            let message = NetlinkBuffer::new(rest).map_err(damaged)?;
+            match i32::from(message.message_type()) {
                 NLMSG_ERROR | NLMSG_DONE => return result(message.payload()),
                 _ => each(message.payload())?,
             }

@@ -54,14 +54,14 @@ pub(crate) fn read_all() -> io::Result<Vec<Rule>> {
 fn read(message: &RuleMessage) -> Rule {
     let refuses = matches!(
         message.header.action,
-        RuleAction::Unreachable | RuleAction::Prohibit | RuleAction::Blackhole
+        RuleAction::Unreachable | RuleAction::Prohibit | RuleAction::BlackHole
     );
     let mut rule = Rule { refuses, ..Rule::default() };
     for attribute in &message.attributes {
         match attribute {
             RuleAttribute::Priority(priority) => rule.priority = *priority,
             RuleAttribute::Table(table) if !refuses => rule.table = Some(*table),
-            RuleAttribute::Iifname(name) => rule.from_interface = Some(name.clone()),
+            RuleAttribute::IifName(name) => rule.from_interface = Some(name.clone()),
             RuleAttribute::Destination(IpAddr::V4(address)) => {
                 rule.to = Ipv4Net::new(*address, message.header.dst_len).ok();
             }

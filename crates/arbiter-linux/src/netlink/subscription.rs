@@ -9,8 +9,10 @@ use crate::kernel::{Changes, KernelError};
 use crate::route::PROTOCOL;
 use crate::shadows::Shadows;
 use async_trait::async_trait;
+use nix::libc::NETLINK_ROUTE;
 use rtnetlink::MulticastGroup;
-use rtnetlink::sys::{AsyncSocket, TokioSocket, protocols::NETLINK_ROUTE};
+use rtnetlink::packet_core::NetlinkHeader;
+use rtnetlink::sys::{AsyncSocket, TokioSocket};
 use rustix::io::Errno;
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 use std::future::poll_fn;
@@ -29,11 +31,8 @@ const BUFFER: usize = 32 * 1024;
 /// More messages than the buffer can hold: a turn ends even if routes change as fast as they are read.
 const TURN_MAX: usize = 500;
 
-/// The beginning of a message: all but the next hops of a route with very many.
-const MESSAGE_MAX: usize = 4 * 1024;
-
-/// The header of every netlink message.
-const HEADER: usize = 16;
+/// Enough for any route: its next hops are one attribute, and that has at most 64 KiB.
+const MESSAGE_MAX: usize = 68 * 1024;
 
 pub(super) struct Subscription {
     socket: TokioSocket,
@@ -52,21 +51,20 @@ struct Turn {
 
 impl Subscription {
     pub fn new() -> io::Result<Self> {
-        let mut socket = TokioSocket::new(NETLINK_ROUTE)?;
+        let socket = TokioSocket::new(NETLINK_ROUTE)?;
         set_socket_recv_buffer_size(socket.socket_ref(), BUFFER)?;
-        socket.socket_mut().bind_auto()?;
+        socket.socket_ref().bind_auto()?;
         socket.socket_ref().add_membership(MulticastGroup::Ipv4Route as u32)?;
-        Ok(Self { socket, message: Vec::with_capacity(MESSAGE_MAX), next_turn: Instant::now() })
+        Ok(Self { socket, message: vec![0; MESSAGE_MAX], next_turn: Instant::now() })
     }
 
     async fn turn(&mut self, ours: &Shadows) -> io::Result<Turn> {
         sleep_until(self.next_turn).await;
-        self.message.clear();
         let mut read = poll_fn(|context| self.socket.poll_recv(context, &mut self.message)).await;
         let mut turn = Turn::default();
         for left in (0..TURN_MAX).rev() {
             match read {
-                Ok(()) => turn.add(&self.message, ours),
+                Ok(length) => turn.add(&self.message[..length], ours),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                 Err(error) if error.raw_os_error() == Some(Errno::NOBUFS.raw_os_error()) => turn.near = true,
                 Err(error) => return Err(error),
@@ -74,8 +72,7 @@ impl Subscription {
             if left == 0 {
                 break;
             }
-            self.message.clear();
-            read = self.socket.socket_ref().recv(&mut self.message, 0).map(|_| ());
+            read = self.socket.socket_ref().recv(&mut self.message, 0);
         }
         self.next_turn = Instant::now() + PAUSE;
         Ok(turn)
@@ -84,7 +81,7 @@ impl Subscription {
 
 impl Turn {
     fn add(&mut self, bytes: &[u8], ours: &Shadows) {
-        let Some(route) = bytes.get(HEADER..).and_then(message::summary) else { return };
+        let Some(route) = bytes.get(NetlinkHeader::LEN..).and_then(message::summary) else { return };
         if ours.concerns(route.table, route.destination) {
             self.near = true;
             self.foreign |= route.protocol != PROTOCOL;

@@ -26,7 +26,7 @@ pub(crate) enum Routes<'a> {
 
 /// Gives each of these routes to `take`. This blocks until the kernel has searched its tables.
 pub(crate) fn each(routes: Routes<'_>, mut take: impl FnMut(Summary) -> io::Result<()>) -> io::Result<()> {
-    let all = RouteMessageBuilder::<Ipv4Addr>::new().table_id(0).protocol(RouteProtocol::Unspec);
+    let all = RouteMessageBuilder::<Ipv4Addr>::new_static().table_id(0).protocol(RouteProtocol::Unspec);
     let wanted = match routes {
         Routes::All => all.kind(RouteType::Unspec),
         Routes::Through(name) => match interface(name) {
@@ -60,7 +60,7 @@ pub(crate) struct Throw {
 pub(crate) async fn set_throw(throw: Throw, exists: bool) -> Result<(), KernelError> {
     let Throw { table, destination, type_of_service } = throw;
     run(format!("changing throw {destination} table {table}"), move || {
-        let route = RouteMessageBuilder::<Ipv4Addr>::new()
+        let route = RouteMessageBuilder::<Ipv4Addr>::new_static()
             .table_id(table)
             .destination_prefix(destination.addr(), destination.prefix_len());
         let mut route = route.kind(RouteType::Throw).priority(1).protocol(PROTOCOL.into()).build();

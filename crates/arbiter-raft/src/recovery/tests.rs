@@ -169,7 +169,7 @@ struct PowerCut {
 
 impl PowerCut {
     fn count_write(&self) -> Result<(), StoreError> {
-        let left = self.left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
+        let left = self.left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
         left.map(drop).map_err(|_| StoreError::Stopped)
     }
 }

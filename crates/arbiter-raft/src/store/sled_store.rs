@@ -179,7 +179,7 @@ fn sync_names(path: &Path, inner: &Path) -> Result<(), OpenStoreError> {
 }
 
 /// Restores a readable message. sled copies the error of an earlier write as debug text, and loses the message of
-/// errors without a kind, such as EIO.
+/// errors without a kind, such as ENXIO.
 fn readable_error(error: std::io::Error) -> std::io::Error {
     match error.kind() {
         kind if error.raw_os_error().is_none() && kind.to_string() == NO_KIND => {
@@ -347,7 +347,8 @@ mod tests {
             let kind = std::io::Error::from(errno).kind();
             readable_error(std::io::Error::new(kind, "io error: Custom { .. }")).to_string()
         };
-        assert!(copied(rustix::io::Errno::IO).contains("a device error"));
+        assert!(copied(rustix::io::Errno::NXIO).contains("a device error"));
+        assert!(copied(rustix::io::Errno::IO).contains("input/output error"));
         assert!(copied(rustix::io::Errno::ROFS).contains("read-only"));
         assert!(readable_error(rustix::io::Errno::IO.into()).to_string().contains("Input/output error"));
     }

@@ -103,7 +103,7 @@ impl Links {
 
     fn loses_one(&self) -> bool {
         let one_less = |left: u64| left.checked_sub(1);
-        self.lost_next.fetch_update(Ordering::SeqCst, Ordering::SeqCst, one_less).is_ok()
+        self.lost_next.try_update(Ordering::SeqCst, Ordering::SeqCst, one_less).is_ok()
     }
 
     fn loses(&self, payload: &[u8]) -> bool {

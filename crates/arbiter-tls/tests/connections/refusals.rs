@@ -258,7 +258,7 @@ impl rustls::client::danger::ServerCertVerifier for Careless {
     }
 
     fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
-        rustls::crypto::ring::default_provider().signature_verification_algorithms.supported_schemes()
+        provider().signature_verification_algorithms.supported_schemes()
     }
 }
 
@@ -267,7 +267,7 @@ async fn a_client_without_a_certificate_is_refused() {
     let world = World::new();
     let (log, _listening) = Log::listen();
     let server = serve(Some(world.node(1)), Bounds::USUAL).await;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(provider());
     let client = rustls::ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
@@ -281,4 +281,9 @@ async fn a_client_without_a_certificate_is_refused() {
     let ended = connected.unwrap().read(&mut [0; 64]).await;
     assert!(ended.is_err(), "{ended:?}");
     log.line_with(&["a connection is refused", "the client sent no certificate"]).await;
+}
+
+#[expect(deprecated, reason = "the provider of the product")]
+fn provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }

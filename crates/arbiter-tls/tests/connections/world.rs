@@ -3,7 +3,6 @@
 use arbiter_core::ids::NodeId;
 use arbiter_pki::{Authority, Folder, Validity};
 use arbiter_tls::{Bounds, Caller, Credentials, Dialer, Files, Holder, Identity, Meant, incoming};
-use std::convert::Infallible;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -97,10 +96,10 @@ impl NamedService for WhoAmI {
 
 impl Service<http::Request<Body>> for WhoAmI {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = std::future::Ready<Result<Self::Response, Infallible>>;
+    type Error = !;
+    type Future = std::future::Ready<Result<Self::Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut std::task::Context<'_>) -> std::task::Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut std::task::Context<'_>) -> std::task::Poll<Result<(), !>> {
         std::task::Poll::Ready(Ok(()))
     }
 

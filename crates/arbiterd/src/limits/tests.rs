@@ -5,7 +5,6 @@ use super::*;
 use arbiter_core::ids::NodeId;
 use arbiter_proto::delta;
 use arbiter_tls::{Identity, Role};
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::sync::Notify;
@@ -39,10 +38,10 @@ struct Slow(Arc<Notify>);
 
 impl Service<http::Request<Body>> for Slow {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
+    type Error = !;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, !>> + Send>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

@@ -107,9 +107,9 @@ struct Host {
 
 /// Connects the node with logind, without a bus. Returns both ends.
 async fn connect(manager: Manager) -> zbus::Result<(Connection, Connection)> {
-    let (ours, theirs) = tokio::net::UnixStream::pair()?;
-    let logind = Builder::unix_stream(theirs).server(zbus::Guid::generate())?.p2p();
-    let logind = logind.serve_at(OBJECT, manager)?;
+    let (ours, theirs) = UnixStream::pair()?;
+    let logind = Builder::unix_stream(theirs).server(zbus::Guid::generate()).p2p();
+    let logind = logind.serve_at(OBJECT, manager);
     let (node, logind) = tokio::join!(Builder::unix_stream(ours).p2p().build(), logind.build());
     Ok((node?, logind?))
 }

@@ -20,7 +20,6 @@ use arbiter_proto::v1::reports_client::ReportsClient;
 use arbiter_tls::Dialer;
 use futures::{Stream, StreamExt};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
@@ -204,7 +203,7 @@ async fn send_deltas(
     codec: BatchCodec,
     mut newest: watch::Receiver<Newest>,
     reached: impl Fn(),
-) -> Result<Infallible, Status> {
+) -> Result<!, Status> {
     let (mut client, mut writer) = (ReportDeltasClient::new(channel), DeltaWriter::default());
     // The stream must end with this function. Otherwise it would go on, and keep its connection open.
     let (_running, ended) = oneshot::channel::<()>();

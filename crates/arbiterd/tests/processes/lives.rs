@@ -17,8 +17,8 @@ use arbiter_proto::v1::change_access_request::Change;
 use arbiter_proto::v1::{ChangeAccessRequest, Invite};
 use arbiter_tls::{Credentials, Files};
 use rand::rngs::StdRng;
-use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use tonic::Status;
@@ -321,7 +321,7 @@ async fn a_drawn_life_keeps_its_revocations_and_ends_with_three_voters() {
             Event::FourthVoter => life.add_and_remove_a_voter().await,
             Event::Recovery => {
                 for (returned, lost) in life.lose_majority(member, &name).await.into_iter().enumerate() {
-                    if random.r#gen() {
+                    if random.random() {
                         life.call_back(lost).await
                     } else {
                         life.new_host(lost).await

@@ -268,7 +268,7 @@ async fn send_requests(
 ) -> anyhow::Result<()> {
     let (mut fewest, mut deadline) = (u64::MAX, Instant::now());
     let one_less = |left: u64| left.checked_sub(1);
-    while let Ok(number) = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less) {
+    while let Ok(number) = left.try_update(Ordering::Relaxed, Ordering::Relaxed, one_less) {
         let bytes = if number % LONG_EVERY == 0 { LONG_BYTES } else { 10 };
         let pause = v1::PauseCluster { reason: "x".repeat(bytes), for_ms: None };
         let request = request(&requests, Operation::Pause(pause));

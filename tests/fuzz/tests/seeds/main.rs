@@ -1,7 +1,5 @@
 //! The generated files in `seeds/` must be up to date, and every folder there must belong to a target.
 
-#![expect(clippy::unwrap_used, reason = "a helper that fails fails its test")]
-
 mod log;
 #[path = "../../../../crates/arbiterctl/tests/cli/scenes.rs"]
 mod scenes;

@@ -17,7 +17,6 @@ use crate::world::{
 };
 use anyhow::Context;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use tokio::sync::{Mutex, broadcast};
 
@@ -161,7 +160,7 @@ impl Environment {
 
     /// Lets hosts follow their instances: a host dies when EC2 stops its instance, and boots with its node when EC2 has started it.
     /// Runs until an error occurs.
-    pub async fn sync_hosts(&self, mut changes: broadcast::Receiver<Change>) -> anyhow::Result<Infallible> {
+    pub async fn sync_hosts(&self, mut changes: broadcast::Receiver<Change>) -> anyhow::Result<!> {
         loop {
             let change = match changes.recv().await {
                 Ok(change) => change,

@@ -43,7 +43,6 @@ use environment::Environment;
 use runner::Runner;
 use screen::Screen;
 use std::cell::OnceCell;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
@@ -121,7 +120,7 @@ impl DemoRun<'_> {
         tokio::select! {
             code = self.run_and_report(bin_dir, folder) => code,
             Err(error) = self.env.sync_hosts(changes) => Err(error),
-            never = self.draw() => match never {},
+            never = self.draw() => never,
         }
     }
 
@@ -190,9 +189,9 @@ impl DemoRun<'_> {
     }
 
     /// Redraws the table repeatedly. Does nothing without a terminal.
-    async fn draw(&self) -> Infallible {
+    async fn draw(&self) -> ! {
         if !self.screen.is_live() {
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         }
         loop {
             let text = self.heading.lock().unwrap_or_else(PoisonError::into_inner).clone();

@@ -6,7 +6,6 @@ use super::lab::Lab;
 use super::status::{Status, Stream};
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
-use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -81,7 +80,7 @@ pub(super) async fn ask(folder: &Path, request: &Request) -> anyhow::Result<Answ
 }
 
 /// Answers requests until an error occurs.
-pub(super) async fn serve(lab: &Lab, stage: Stage) -> anyhow::Result<Infallible> {
+pub(super) async fn serve(lab: &Lab, stage: Stage) -> anyhow::Result<!> {
     let socket = lab.settings.folder.join(stage.socket());
     if socket.exists() {
         std::fs::remove_file(&socket)?;

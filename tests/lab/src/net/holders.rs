@@ -2,7 +2,6 @@
 
 use super::machine::Pids;
 use super::topology::Host;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
@@ -30,7 +29,7 @@ pub(super) struct Holders {
 }
 
 /// Counts for ever.
-pub(super) async fn count(pids: &Pids, seen: &watch::Sender<Holders>) -> Infallible {
+pub(super) async fn count(pids: &Pids, seen: &watch::Sender<Holders>) -> ! {
     // A host that is off, or whose strongSwan has not started, has no keys.
     let ask = async |host, key| installed(pids, host, key).await.unwrap_or_default();
     loop {

@@ -36,7 +36,6 @@ use crate::world::{Change, InstanceState, TABLE_2, What, World};
 use anyhow::Context;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -479,7 +478,7 @@ impl Lab {
     }
 
     /// Lets the hosts and the VPC's router follow EC2's state. Runs until an error occurs.
-    pub async fn follow(&self, mut changes: broadcast::Receiver<Change>) -> anyhow::Result<Infallible> {
+    pub async fn follow(&self, mut changes: broadcast::Receiver<Change>) -> anyhow::Result<!> {
         // An address may have arrived while the lab was built.
         self.program(&mut *self.lock().await).await?;
         loop {
@@ -527,7 +526,7 @@ impl Lab {
     }
 
     /// Controls the return routes as the settings say, or records them. With one tunnel, counts its holders. Runs until an error occurs.
-    pub async fn run_site(&self) -> anyhow::Result<Infallible> {
+    pub async fn run_site(&self) -> anyhow::Result<!> {
         if let Some(protocol) = self.settings.site.protocol() {
             return site::watch(self, protocol).await;
         }
@@ -539,7 +538,7 @@ impl Lab {
                 turned(&self.return_routes.borrow());
                 site::track(&self.pids, &self.return_routes, turned).await
             }
-            site if site.has_one_tunnel() => Ok(holders::count(&self.pids, &self.holders).await),
+            site if site.has_one_tunnel() => holders::count(&self.pids, &self.holders).await,
             _ => std::future::pending().await,
         }
     }

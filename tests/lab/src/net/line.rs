@@ -7,7 +7,6 @@ use super::topology::Host;
 use anyhow::Context;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -106,7 +105,7 @@ fn packet_socket(interface: &str) -> anyhow::Result<Socket> {
 }
 
 /// Relays in both directions, on this thread.
-fn relay([outer, inner]: [Socket; 2], shape: Shape, shared: &Shared) -> anyhow::Result<Infallible> {
+fn relay([outer, inner]: [Socket; 2], shape: Shape, shared: &Shared) -> anyhow::Result<!> {
     // A real line does not stall while the machine is busy.
     let thread = rustix::thread::gettid().as_raw_nonzero().to_string();
     let chrt = std::process::Command::new("chrt").args(["--rr", "--pid", "1", &thread]).output()?;
@@ -125,12 +124,7 @@ fn relay([outer, inner]: [Socket; 2], shape: Shape, shared: &Shared) -> anyhow::
     })
 }
 
-async fn carry(
-    from: &UdpSocket,
-    to: &UdpSocket,
-    shape: Shape,
-    shared: &Shared,
-) -> anyhow::Result<Infallible> {
+async fn carry(from: &UdpSocket, to: &UdpSocket, shape: Shape, shared: &Shared) -> anyhow::Result<!> {
     let mut direction = Direction { shape, frames: VecDeque::new() };
     let mut buffer = [0; FRAME_BYTES_MAX];
     loop {

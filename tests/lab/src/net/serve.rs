@@ -15,7 +15,6 @@ use crate::output::print_json;
 use crate::signals::{INTERRUPTED, Signals};
 use anyhow::Context;
 use serde::Serialize;
-use std::convert::Infallible;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
@@ -28,7 +27,7 @@ pub(super) async fn stay(settings: Settings) -> anyhow::Result<()> {
         control::serve(lab, control::Stage::Ready).await
     };
     // This ends only with a signal or an error.
-    let _interrupted: Option<Infallible> = live(settings, serve).await?;
+    let _interrupted: Option<!> = live(settings, serve).await?;
     Ok(())
 }
 

@@ -10,7 +10,6 @@ use clap::ValueEnum;
 use ipnet::Ipv4Net;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -148,7 +147,7 @@ pub(super) async fn track(
     pids: &Pids,
     return_routes: &watch::Sender<ReturnRoutes>,
     turned: impl Fn(&ReturnRoutes),
-) -> anyhow::Result<Infallible> {
+) -> anyhow::Result<!> {
     let mut ticks = interval(SLA_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut lost_since: [Option<Instant>; 2] = [None; 2];
@@ -221,7 +220,7 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 const TOGETHER: Duration = Duration::from_millis(2);
 
 /// Records the return routes that this program sets in the core router's kernel, until something fails.
-pub(super) async fn watch(lab: &Lab, protocol: &str) -> anyhow::Result<Infallible> {
+pub(super) async fn watch(lab: &Lab, protocol: &str) -> anyhow::Result<!> {
     let core = lab.pids.of(Host::Core).context("the core router is off")?.to_string();
     let mut monitor = Command::new("nsenter")
         .args(["--target", &core, "--net", "--", "ip", "-o", "monitor", "route"])

@@ -8,7 +8,6 @@ use futures::StreamExt;
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use socket2::SockRef;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
@@ -98,7 +97,7 @@ pub(super) async fn ask(socket: TcpSocket, server: SocketAddr, question: &[u8]) 
 }
 
 /// Echoes what each connection sends.
-pub(super) async fn serve(listener: &TcpListener) -> anyhow::Result<Infallible> {
+pub(super) async fn serve(listener: &TcpListener) -> anyhow::Result<!> {
     let mut answers = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -161,7 +160,7 @@ async fn talk(mut stream: TcpStream, began: Instant, end: Instant) -> std::io::R
 }
 
 /// Sends as much as several TCP flows can.
-pub(super) async fn backup(pids: &Pids, from: Host) -> anyhow::Result<Infallible> {
+pub(super) async fn backup(pids: &Pids, from: Host) -> anyhow::Result<!> {
     let flows = (0..BACKUP_FLOWS).map(|_| backup_flow(pids, from));
     try_join_all(flows).await.context("a flow of the backup has failed")?;
     anyhow::bail!("the backup has ended")
@@ -176,7 +175,7 @@ async fn backup_flow(pids: &Pids, from: Host) -> anyhow::Result<()> {
 }
 
 /// Sends UDP at this rate, whatever arrives.
-pub(super) async fn stream(pids: &Pids, from: Host, kbit_per_second: u64) -> anyhow::Result<Infallible> {
+pub(super) async fn stream(pids: &Pids, from: Host, kbit_per_second: u64) -> anyhow::Result<!> {
     let near: SocketAddr = format!("{}:{DATAGRAM_PORT}", from.address()).parse()?;
     // Each sender has a port of its own there.
     let far: SocketAddr =

@@ -55,7 +55,7 @@ impl Sim {
     pub fn begin(self: &Arc<Self>) -> JoinHandle<()> {
         let sim = Arc::clone(self);
         tokio::spawn(async move {
-            for look in 1_u64.. {
+            for look in 1..=u64::MAX {
                 sim.supervise().await;
                 if look.is_multiple_of(LOOKS_BETWEEN_COMPARISONS) {
                     sim.nodes().into_iter().for_each(|node| sim.compare_copies(node));

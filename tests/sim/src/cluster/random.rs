@@ -1,8 +1,8 @@
 //! Random choices. All of them follow from the seed of the run.
 
-use rand::rngs::StdRng;
-use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use seeded_rand::rngs::StdRng;
+use seeded_rand::seq::SliceRandom;
+use seeded_rand::{Rng, SeedableRng};
 
 #[derive(Debug)]
 pub struct Random(StdRng);

@@ -88,6 +88,7 @@ impl Server {
 
 fn certificate() -> Arc<rustls::ServerConfig> {
     let pem = include_bytes!("../far.pem");
+    #[expect(deprecated, reason = "the provider of the product")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider);
     let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();

@@ -259,7 +259,7 @@ pub const CASES: &[Case] = &[
     differs(
         "unknown action",
         "Action=ReplaceEverything",
-        (500, ""),
+        (404, ""),
         (400, "InvalidAction"),
         "moto fails for actions that it does not implement; EC2 refuses those that do not exist",
     ),

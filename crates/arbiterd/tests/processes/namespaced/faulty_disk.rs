@@ -56,7 +56,7 @@ async fn a_leader_whose_disk_can_t_sync_ends_and_the_others_continue() {
         // A write. The answer is accepted or unknown.
         let answer = cluster.operate(WITNESS, switchover("tunnel-2")).await;
         println!("{answer:?}");
-        ended_because(&mut cluster, WITNESS, ["Input/output error", "a device error"]).await;
+        ended_because(&mut cluster, WITNESS, ["Input/output error", "input/output error"]).await;
         drop(fault);
 
         let new_leader = |led: &v1::StatusReply| led.leader != WITNESS.name() && led.epoch > first.epoch;

@@ -17,7 +17,6 @@ use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Drain, Pin, Undrain};
 use futures::future::try_join_all;
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -81,7 +80,7 @@ pub(in crate::net) async fn measure(
 }
 
 impl Run<'_> {
-    async fn load(&self) -> anyhow::Result<Infallible> {
+    async fn load(&self) -> anyhow::Result<!> {
         let pids = &self.lab.pids;
         match self.script.load {
             Load::Nothing => std::future::pending().await,

@@ -8,7 +8,6 @@ use crate::reference::GATEWAYS;
 use anyhow::Context;
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, interval};
@@ -49,7 +48,7 @@ impl Timeline {
     }
 
     /// Records each change of the routes, the probes and the alarms, until a part of the lab fails.
-    pub async fn follow(&mut self, lab: &Lab) -> anyhow::Result<Infallible> {
+    pub async fn follow(&mut self, lab: &Lab) -> anyhow::Result<!> {
         let mut ticks = interval(LOOK_EVERY);
         let mut changes = lab.return_routes.subscribe();
         let mut before = changes.borrow().clone();

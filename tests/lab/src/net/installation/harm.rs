@@ -18,7 +18,6 @@ use arbiter_proto::v1::FlowState;
 use clap::ValueEnum;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -266,7 +265,7 @@ impl Run<'_> {
         Ok(end.success())
     }
 
-    async fn read_status(self, said_s: &mut Said) -> anyhow::Result<Infallible> {
+    async fn read_status(self, said_s: &mut Said) -> anyhow::Result<!> {
         loop {
             sleep(ASK_EVERY).await;
             let snapshot = self.lab.look(0)?;

@@ -7,7 +7,6 @@ use crate::net::lab::{Inner, Lab};
 use crate::net::machine::{Machine, Service};
 use crate::net::topology::{Host, SIDES, SITE_NET};
 use crate::world::{Instance, InstanceState};
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -80,7 +79,7 @@ impl Lab {
     }
 
     /// Reboots a host when its system asks for that, and stops its instance when the system has powered off. Runs until an error occurs.
-    pub async fn follow_systems(&self) -> anyhow::Result<Infallible> {
+    pub async fn follow_systems(&self) -> anyhow::Result<!> {
         if self.settings.installation.is_none() {
             return std::future::pending().await;
         }

@@ -11,7 +11,6 @@ use crate::net::topology::{Host, SIDES};
 use crate::net::traffic;
 use crate::waiting;
 use arbiter_probe::connections::HostTap;
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -36,7 +35,7 @@ pub(super) async fn measure(lab: &Lab, say: &(dyn Fn(&str) + Sync)) -> anyhow::R
     Ok(evaluate(&pairs))
 }
 
-async fn transfer(lab: &Lab, received: &AtomicUsize) -> anyhow::Result<Infallible> {
+async fn transfer(lab: &Lab, received: &AtomicUsize) -> anyhow::Result<!> {
     let socket = traffic::tcp_socket(&lab.pids, Host::Private1)?;
     let (mut near, mut far) = traffic::connect(&lab.pids, socket, Host::OnPremises).await?;
     let chunk = vec![0; CHUNK_BYTES];

@@ -9,7 +9,6 @@ use crate::net::traffic::{self, ANSWER_LIMIT};
 use futures::StreamExt;
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
-use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -85,13 +84,13 @@ pub(in crate::net) struct Users {
 }
 
 impl Users {
-    pub async fn work(&self, pids: &Pids, load: Load) -> anyhow::Result<Infallible> {
+    pub async fn work(&self, pids: &Pids, load: Load) -> anyhow::Result<!> {
         let subnets = SIDES.iter().map(|side| self.work_in(pids, side.private, load));
         try_join_all(subnets).await?;
         anyhow::bail!("the users have stopped")
     }
 
-    async fn work_in(&self, pids: &Pids, subnet: Host, load: Load) -> anyhow::Result<Infallible> {
+    async fn work_in(&self, pids: &Pids, subnet: Host, load: Load) -> anyhow::Result<!> {
         if load == Load::Syslog {
             return traffic::stream(pids, subnet, SYSLOG_KBIT_PER_SECOND).await;
         }
@@ -143,7 +142,7 @@ pub(in crate::net) async fn add_servers(lab: &Lab) -> anyhow::Result<()> {
 }
 
 /// Answers on all addresses of the host at the site.
-pub(in crate::net) async fn serve(pids: &Pids) -> anyhow::Result<Infallible> {
+pub(in crate::net) async fn serve(pids: &Pids) -> anyhow::Result<!> {
     let everywhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, USERS_PORT));
     traffic::serve(&traffic::listen_at(pids, Host::OnPremises, everywhere)?).await
 }

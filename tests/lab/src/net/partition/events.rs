@@ -6,7 +6,6 @@ use crate::reference::Node;
 use anyhow::Context;
 use arbiter_proto::v1::{Asking, HistoryRequest};
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -31,7 +30,7 @@ pub(super) struct HistoryCollector(Mutex<BTreeMap<Node, Progress>>);
 
 impl HistoryCollector {
     /// Collects events until something fails.
-    pub async fn collect(&self, recorder: &Recorder<'_>) -> anyhow::Result<Infallible> {
+    pub async fn collect(&self, recorder: &Recorder<'_>) -> anyhow::Result<!> {
         loop {
             for node in recorder.lab.settings.nodes {
                 self.ask(recorder, *node).await?;

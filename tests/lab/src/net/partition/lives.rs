@@ -11,7 +11,7 @@ use crate::people::ADMIN;
 use crate::reference::Node;
 use crate::waiting::LOOK_EVERY;
 use anyhow::Context;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::ops::Range;
 use std::time::Duration;
@@ -120,9 +120,9 @@ async fn replace_disk(
     recorder.change(|truth| put(&mut truth.disks_lost, node.name(), false))?;
     operators::readmit(recorder, node).await?;
 
-    let cut = cut_after(recorder, targets, node, rng.gen_range(0..PACKETS_OF_A_JOIN)).await?;
-    sleep(Duration::from_millis(rng.gen_range(CUT_MS))).await;
-    if rng.r#gen() {
+    let cut = cut_after(recorder, targets, node, rng.random_range(0..PACKETS_OF_A_JOIN)).await?;
+    sleep(Duration::from_millis(rng.random_range(CUT_MS))).await;
+    if rng.random() {
         let (_, killed) = kill(recorder, targets.service, vec![node]).await?;
         repair(recorder, targets, killed).await?;
     }

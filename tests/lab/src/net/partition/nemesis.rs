@@ -14,9 +14,9 @@ use crate::net::{small_disk, wall_clock};
 use crate::reference::{GATEWAYS, Node};
 use crate::world::{Destination, ON_PREMISES, Target};
 use anyhow::Context;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::seq::{IteratorRandom, SliceRandom};
+use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
@@ -66,11 +66,11 @@ pub(super) async fn run_faults(
             queue.shuffle(&mut rng);
         }
         let Some(kind) = queue.pop() else { continue };
-        sleep(Duration::from_millis(rng.gen_range(rest_ms.clone()))).await;
+        sleep(Duration::from_millis(rng.random_range(rest_ms.clone()))).await;
         let from_ms = recorder.now_ms();
         let (whom, injected) = inject(recorder, targets, kind, &mut rng).await?;
         let (shortest, longest) = kind.lasts();
-        sleep(rng.gen_range(shortest..=longest)).await;
+        sleep(rng.random_range(shortest..=longest)).await;
         let landed = repair(recorder, targets, injected).await?;
         if landed > 0 {
             landed_once.insert(kind);
@@ -175,11 +175,11 @@ async fn inject(
         Kind::AllKilled => kill(recorder, targets.service, targets.nodes.clone()).await,
         Kind::RepliesLost | Kind::Ec2Slow | Kind::Throttled | Kind::AppliedLate => of_ec2(recorder, kind),
         Kind::TunnelCut | Kind::GatewayCrash => {
-            let zone = if rng.r#gen() { Zone::A } else { Zone::B };
+            let zone = if rng.random() { Zone::A } else { Zone::B };
             of_gateway(recorder, kind, zone).await
         }
         Kind::HandOnRoute => {
-            let (route, to) = if rng.r#gen() { (0, 1) } else { (1, 0) };
+            let (route, to) = if rng.random() { (0, 1) } else { (1, 0) };
             hand_on_route(recorder, route, to)
         }
     }
@@ -282,8 +282,8 @@ fn set_clock_wrong(
     rng: &mut StdRng,
 ) -> anyhow::Result<(String, Injected)> {
     let (shortest, longest) = *CLOCK_ERRORS_MS.choose(rng).context("there are no clock errors")?;
-    let far = rng.gen_range(shortest..=longest);
-    let ahead_ms = if rng.r#gen() { far } else { -far };
+    let far = rng.random_range(shortest..=longest);
+    let ahead_ms = if rng.random() { far } else { -far };
     wall_clock::set(&recorder.lab.folder_of(host_of(node)), ahead_ms)?;
     Ok((format!("{node} {ahead_ms:+} ms"), Injected::Clock { node, ahead_ms }))
 }

@@ -12,9 +12,9 @@ use arbiter_proto::v1::{
     Asking, Drain, OperateRequest, PauseCluster, Pin, Readmit, ResumeCluster, StatusRequest, Switchover,
     Undrain, Unpin,
 };
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::seq::SliceRandom;
+use rand::seq::IndexedRandom;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -75,7 +75,7 @@ pub(super) async fn work(
     let mut withdrawal_due = None;
     while Instant::now() < until {
         let node = *recorder.lab.settings.nodes.choose(&mut rng).unwrap_or(&Node::Witness);
-        let asked = if rng.gen_range(0..100) < READS_PERCENT {
+        let asked = if rng.random_range(0..100) < READS_PERCENT {
             Asked::Read
         } else {
             let (asked, then) = match withdrawal_due.take() {
@@ -86,16 +86,16 @@ pub(super) async fn work(
             asked
         };
         ask(recorder, operator, node, &asked).await?;
-        sleep(Duration::from_millis(rng.gen_range(PAUSE_MS))).await;
+        sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
     }
     Ok(())
 }
 
 /// A random change, and the request that withdraws it.
 fn random_request(rng: &mut StdRng) -> (Asked, Option<Asked>) {
-    let [home, other] = if rng.r#gen() { [0, 1] } else { [1, 0] }.map(|i: usize| GATEWAYS[i]);
+    let [home, other] = if rng.random() { [0, 1] } else { [1, 0] }.map(|i: usize| GATEWAYS[i]);
     let (route, path) = (home.route.to_owned(), other.tunnel.to_owned());
-    match rng.gen_range(0..5) {
+    match rng.random_range(0..5) {
         0 | 1 => (Asked::Pause, Some(Asked::Resume)),
         2 => (Asked::Pin { route: route.clone(), path }, Some(Asked::Unpin { route })),
         3 => (Asked::Switchover { route, path }, None),

@@ -6,7 +6,6 @@ use crate::net::lab::Lab;
 use crate::reference::GATEWAYS;
 use anyhow::Context;
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -87,7 +86,7 @@ impl<'a> Recorder<'a> {
 }
 
 /// Checks hosts and tunnels, and records their state, until something fails.
-pub(super) async fn watch_hosts(recorder: &Recorder<'_>) -> anyhow::Result<Infallible> {
+pub(super) async fn watch_hosts(recorder: &Recorder<'_>) -> anyhow::Result<!> {
     loop {
         for gateway in GATEWAYS {
             let (name, host) = (gateway.node.name(), host_of(gateway.node));

@@ -4,7 +4,6 @@ use crate::net::machine::Pids;
 use crate::net::topology::Host;
 use crate::net::traffic;
 use anyhow::Context;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -45,7 +44,7 @@ impl Upload {
     }
 }
 
-async fn send(stream: &mut TcpStream) -> anyhow::Result<Infallible> {
+async fn send(stream: &mut TcpStream) -> anyhow::Result<!> {
     let mut ticks = interval(CHUNK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
@@ -54,7 +53,7 @@ async fn send(stream: &mut TcpStream) -> anyhow::Result<Infallible> {
     }
 }
 
-async fn receive(stream: &mut TcpStream, bytes: &mut usize) -> anyhow::Result<Infallible> {
+async fn receive(stream: &mut TcpStream, bytes: &mut usize) -> anyhow::Result<!> {
     let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         let read = stream.read(&mut buffer).await?;

@@ -5,7 +5,6 @@ use super::disturbances::run_during;
 use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::Term;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -33,7 +32,7 @@ pub(crate) async fn examine(sim: &Sim, hours: u64) {
     every_line_loses(sim, 0);
 }
 
-async fn small_faults(sim: &Sim) -> Infallible {
+async fn small_faults(sim: &Sim) -> ! {
     let mut random = Random::new(sim.seed, 8);
     loop {
         tokio::time::sleep(FAULT_EVERY).await;

@@ -7,7 +7,6 @@ use crate::cluster::sim::Sim;
 use arbiter_core::command::Operation;
 use arbiter_core::ids::NodeId;
 use arbiter_raft::NotConfirmed;
-use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -57,18 +56,15 @@ pub(super) async fn examine(sim: &Sim) {
 }
 
 /// Runs the disturbance until the check has ended.
-pub(super) async fn run_during<T>(
-    disturbance: impl Future<Output = Infallible>,
-    check: impl Future<Output = T>,
-) {
+pub(super) async fn run_during<T>(disturbance: impl Future<Output = !>, check: impl Future<Output = T>) {
     tokio::select! {
         biased;
         _ = check => {}
-        never = disturbance => match never {},
+        never = disturbance => never,
     }
 }
 
-async fn stall_hosts(sim: &Sim) -> Infallible {
+async fn stall_hosts(sim: &Sim) -> ! {
     let mut random = Random::new(sim.seed, 7);
     // Each host stands still once in this time. So the leader halts within `unknown_grace`, whichever node it is.
     let round_ms = sim.policy.timing.unknown_grace_ms * 3 / 4;
@@ -83,7 +79,7 @@ async fn stall_hosts(sim: &Sim) -> Infallible {
     }
 }
 
-async fn read_repeatedly(sim: &Sim) -> Infallible {
+async fn read_repeatedly(sim: &Sim) -> ! {
     loop {
         if let Some(raft) = sim.leader().and_then(|leader| sim.raft(leader))
             && let Err(NotConfirmed::NoQuorum(why)) = raft.confirm_leadership(READ_WAITS).await

@@ -79,7 +79,8 @@ pub async fn misplaced(scene: Scene) -> Option<()> {
 
 /// Only the probed host is dead. Sometimes the standby has a wrong key, too.
 pub async fn probe_dead(mut scene: Scene) -> Option<()> {
-    let broken = Some(scene.sim.next_gateway(scene.sim.holder()?)).filter(|_| scene.random.chance(400));
+    let standby = scene.sim.next_gateway(scene.sim.holder()?);
+    let broken = scene.random.chance(400).then_some(standby);
     scene.say(&format!("the probed host stops answering; wrong key: {broken:?}"));
     scene.sim.truth.shared(|it| it.wrong_key = broken);
     scene.sim.truth.set_silent(0, true);
