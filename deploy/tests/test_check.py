@@ -32,6 +32,11 @@ class Check(unittest.TestCase):
             self.command(words, **changed)
         return [line.split(":")[0].strip() for line in str(caught.exception).splitlines()[1:]]
 
+    def test_a_stack_goes_without_a_host_at_the_site_only_if_told_so(self):
+        self.assertRaisesRegex(Stop, "Add DataCentreHost=ADDRESS", self.command, "create vpn")
+        with mock.patch("arbiter_stack.deploy.deploy", side_effect=Stop("it is deployed")):
+            self.assertRaisesRegex(Stop, "it is deployed", self.command, "create vpn", DataCentreHost="")
+
     def test_a_vpc_that_fits_passes(self):
         subnets = {"Subnets1": "172.16.10.0/24", "Subnets2": "172.16.4.0/23"}
         probe = {"DataCentreHost": "10.10.3.10", "ProbeNetwork": "172.16.255.0/28"}

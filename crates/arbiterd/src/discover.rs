@@ -40,7 +40,8 @@ pub fn init(options: &InitOptions, notes: &mut dyn Write) -> anyhow::Result<()> 
     }
     let bgp = options.asn.zip(options.peer_asn).map(|(gateways, routers)| AsNumbers { gateways, routers });
     let site_hosts = (!options.no_forwarded_probes).then(|| options.site_hosts.clone());
-    let request = Request { bgp, site_hosts, ..request(&options.search, None) };
+    let request =
+        Request { bgp, site_hosts, has_no_site_host: options.no_site_host, ..request(&options.search, None) };
     let command = typed_command();
     let discovered =
         runtime()?.block_on(for_new_cluster(&request, options.witness.as_deref(), &command, notes))?;
@@ -51,7 +52,18 @@ fn request(search: &SearchOptions, out: Option<PathBuf>) -> Request {
     let SearchOptions { vpc, destinations, gateways, address, connection, far_ends, internet_hosts, scripts } =
         search.clone();
     let supplied = Supplied { far_ends, internet_hosts, connection };
-    Request { vpc, destinations, gateways, address, scripts, supplied, bgp: None, site_hosts: None, out }
+    Request {
+        vpc,
+        destinations,
+        gateways,
+        address,
+        scripts,
+        supplied,
+        bgp: None,
+        site_hosts: None,
+        has_no_site_host: false,
+        out,
+    }
 }
 
 /// The command line of this process, as a shell takes it.

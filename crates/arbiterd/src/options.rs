@@ -180,9 +180,12 @@ pub struct InitOptions {
     /// Give the gateways no link for detours.
     #[arg(long)]
     pub no_detour: bool,
-    /// A host at the site that answers pings from the VPC. Without one, forwarded probes end at the site's routers.
+    /// Hosts at the site that answer pings from the VPC, two if possible.
     #[arg(long = "site-host", value_name = "ADDRESS", num_args = 1..)]
     pub site_hosts: Vec<std::net::Ipv4Addr>,
+    /// Go without such a host. Forwarded probes then end at the site's routers, and traffic is unmeasured.
+    #[arg(long, conflicts_with = "site_hosts")]
+    pub no_site_host: bool,
     /// Send no forwarded probes. Policy-based tunnels can't carry them.
     #[arg(long, conflicts_with = "site_hosts")]
     pub no_forwarded_probes: bool,
@@ -193,7 +196,7 @@ pub struct InitOptions {
     #[arg(long, value_name = "NUMBER", requires = "asn")]
     pub peer_asn: Option<u32>,
     /// Take this configuration, and don't read EC2.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["SearchOptions", "name", "witness", "no_detour", "site_hosts", "no_forwarded_probes", "asn", "peer_asn"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["SearchOptions", "name", "witness", "no_detour", "site_hosts", "no_site_host", "no_forwarded_probes", "asn", "peer_asn"])]
     pub from: Option<PathBuf>,
     /// Your name in the cluster's history.
     #[arg(long, value_name = "NAME", env = "USER", default_value = "admin", value_parser = name)]

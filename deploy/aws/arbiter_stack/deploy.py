@@ -7,6 +7,11 @@ from .encryption import encrypt_secrets
 from .programs import Stop, say
 from .stack import AFTER_FAILURE, as_parameter, failure, has_failed
 
+NO_HOST = (
+    "nothing was changed. Add DataCentreHost=ADDRESS, a host behind the site's routers that answers pings, and ProbeNetwork, a free /28 "
+    "of the VPC. If you have none, write `DataCentreHost=`: traffic is then unmeasured, and a failover can leave its replies behind"
+)
+
 
 def refuse(problems: list[str]) -> None:
     if problems:
@@ -52,6 +57,8 @@ def create(name: str, given: dict[str, str], with_check: bool) -> None:
         raise Stop(f"{name} exists already. `arbiter-stack update {name}` changes it, and `arbiter-stack login {name}` gives you access")
     if with_check:
         require_fit(given)
+    if "DataCentreHost" not in given:
+        raise Stop(NO_HOST)
 
     # The rollback would delete the log of a failed boot.
     deploy(name, {"Routes": "later"} | given, "--disable-rollback")

@@ -54,7 +54,7 @@ def prepare_aws(site: Installation, page: Section, has_site_host: bool):
         site.type(copy, replace=gateway)
 
     init = page.command("arbiterd init")
-    without = {} if has_site_host else {re.search(r" --site-host \S+", init)[0]: ""}
+    without = {} if has_site_host else {re.search(r" --site-host \S+", init)[0]: " --no-site-host"}
     with site.lab.no_change():
         site.type(init, replace={"gateway-": "strongswan-"} | without)
 

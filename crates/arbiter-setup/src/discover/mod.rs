@@ -55,6 +55,8 @@ pub struct Request {
     pub bgp: Option<AsNumbers>,
     /// The hosts for forwarded probes. `None` if none are to be sent.
     pub site_hosts: Option<Vec<Ipv4Addr>>,
+    /// The user has declined to name such a host.
+    pub has_no_site_host: bool,
     /// The new file.
     pub out: Option<PathBuf>,
 }
@@ -96,7 +98,7 @@ pub async fn for_new_cluster(
 
     let summary = file::findings(&found) + &file::other_clusters(&found);
     notes.write_all(summary.as_bytes()).context("can't write the summary")?;
-    supplied::require_all(&found, command)?;
+    supplied::require_all(&found, request.has_no_site_host, command)?;
     Ok(file::cluster_toml(&found))
 }
 

@@ -103,7 +103,7 @@ fn index_of(found: &Found, name: &str) -> Option<usize> {
 }
 
 /// Fails if a value is missing that an option can supply. The error shows `command` with those options.
-pub(super) fn require_all(found: &Found, command: &str) -> anyhow::Result<()> {
+pub(super) fn require_all(found: &Found, has_no_site_host: bool, command: &str) -> anyhow::Result<()> {
     let mut options = String::new();
     let mut meanings = String::new();
 
@@ -124,6 +124,13 @@ pub(super) fn require_all(found: &Found, command: &str) -> anyhow::Result<()> {
     if !found.is_nat && found.address.as_ref().is_some_and(|address| address.connection.is_none()) {
         options += " --connection NAME";
         meanings += "\nNAME is the tunnel's connection, as `swanctl --list-conns` shows it on a gateway.";
+    }
+
+    if found.site_hosts.as_ref().is_some_and(Vec::is_empty) && !has_no_site_host {
+        options += " --site-host HOST HOST";
+        meanings += "\nHOST is the address of a host behind the site's routers that answers pings from the VPC. One is enough, and with two, \
+                     one may reboot. If you have none, give `--no-site-host`: traffic is then unmeasured, and a failover can leave its replies \
+                     behind. With policy-based tunnels, give `--no-forwarded-probes`.";
     }
 
     ensure!(

@@ -167,6 +167,23 @@ async fn init_without_scripts_shows_the_command_that_works() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn init_goes_without_a_host_at_the_site_only_if_told_so() {
+    let folder = tempfile::tempdir().unwrap();
+    let ec2 = ec2(folder.path()).await;
+    let begun = "arbiterd init --far-end 169.254.100.1 169.254.200.1";
+
+    let (code, errors, policy) = init(&ec2, begun).await;
+    assert_eq!((code, policy), (Some(1), None), "{errors}");
+    assert!(errors.contains(&format!("{begun} --site-host HOST HOST\n")), "{errors}");
+
+    for (option, hosts) in [("--site-host 10.10.3.10 10.10.3.11", 2), ("--no-site-host", 0)] {
+        let (code, errors, policy) = init(&ec2, &format!("{begun} {option}")).await;
+        assert_eq!(code, Some(0), "{option}: {errors}");
+        assert_eq!(policy.unwrap().forwarded_probes.unwrap().hosts.len(), hosts, "{option}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn init_takes_nat_instances_which_never_fail_back_unasked() {
     let folder = tempfile::tempdir().unwrap();
     let ec2 = ec2(folder.path()).await;

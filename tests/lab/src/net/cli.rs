@@ -225,7 +225,7 @@ struct BuildArgs {
     /// `shell laptop` then has the admin's `arbiterctl`. Needs root
     #[arg(long, conflicts_with_all = ["no_cluster", "ikev1", "detours", "accounts", "day"])]
     installed: bool,
-    /// With `--installed` or `manual`: leave `--site-host` out of `init`
+    /// With `--installed` or `manual`: give `init` this option in place of `--site-host`
     #[arg(long)]
     no_site_host: bool,
 }
