@@ -3,6 +3,7 @@
 use crate::snapshot::Snapshot;
 use arbiter_core::assessment::Assessment;
 use arbiter_core::evidence::Verdict;
+use arbiter_core::flow::WayBack;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
@@ -15,8 +16,8 @@ const NAMED: usize = 3;
 
 #[derive(Debug)]
 pub struct NextFailure {
-    /// Whether a failover would follow the loss of any one node or path. `None` while a measurement that decides it is due, or if
-    /// it depends on routers that can't be signalled.
+    /// Whether traffic would fail over after the loss of any one node or path. `None` if nothing is known to prevent that, and no
+    /// measurement shows it.
     pub is_survived: Option<bool>,
     /// The text for operators.
     pub description: String,
@@ -44,14 +45,16 @@ impl NextFailure {
         let yielded = yielded_routes(snapshot);
         let seems_survived =
             denied.is_none() && yielded.is_none() && last_paths.is_empty() && heard > majority_of(voters);
-        let awaited = awaited_results(snapshot);
-        let untold = untold_routes(snapshot);
-        let is_survived =
-            (!seems_survived || awaited.is_none() && untold.is_none()).then_some(seems_survived);
+        let doubts: Vec<String> = awaited_results(snapshot)
+            .into_iter()
+            .chain(untold_routes(snapshot))
+            .chain(untested_standbys(snapshot))
+            .collect();
+        let is_shown = doubts.is_empty() && snapshot.seen().iter().all(|route| route.is_measured);
+        let is_survived = (!seems_survived || is_shown).then_some(seems_survived);
 
         let mut sentences: Vec<String> =
-            denied.into_iter().chain(yielded).chain(last_paths).chain(awaited).chain(untold).collect();
-        sentences.extend(untested_standbys(snapshot));
+            denied.into_iter().chain(yielded).chain(last_paths).chain(doubts).collect();
         sentences.push(voters_left(voters, heard));
         Self { is_survived, description: sentences.join("; ") }
     }
@@ -71,11 +74,14 @@ fn awaited_results(snapshot: &Snapshot) -> Option<String> {
         .then(|| format!("the probes of {} have no result yet", name_list(paths.into_iter(), NAMED)))
 }
 
-/// The forwarded probes of these routes can't show what the site does when a tunnel dies.
+/// The probes of these routes can't show what the site does when a tunnel dies.
 fn untold_routes(snapshot: &Snapshot) -> Option<String> {
     let plan = &snapshot.plan;
-    let probed =
-        snapshot.state.assignments.iter().filter(|(route, at)| plan.assessment(route, &at.path).is_some());
+    let is_probed = |route, path| {
+        plan.assessment(route, path).is_some()
+            || snapshot.flows.get(route).is_some_and(|traffic| traffic.way_back != WayBack::Unchecked)
+    };
+    let probed = snapshot.state.assignments.iter().filter(|(route, at)| is_probed(route, &at.path));
     let untold: Vec<&str> =
         probed.filter(|(route, _)| plan.groups.is_untold(route)).map(|(route, _)| route.as_str()).collect();
 

@@ -145,6 +145,7 @@ impl Snapshot {
                 flow: traffic.flow,
                 is_detour: traffic.is_detour,
                 is_partial: traffic.is_partial,
+                is_measured: traffic.is_measured(route),
                 away_on: away_on.map(|path| path.as_str()),
             })
         });

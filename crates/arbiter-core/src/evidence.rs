@@ -5,6 +5,7 @@
 
 use crate::bgp_exchange::RouterSignal;
 use crate::connections::Sample;
+use crate::destination::Destination;
 use crate::follow::Heard;
 use crate::forwarded;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
@@ -135,7 +136,10 @@ pub struct NodeFacts {
     /// Its gateway's paths into which users' packets go. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub used_paths: BTreeSet<PathId>,
-    /// A host to which its gateway masquerades connections. The log does not have this either.
+    /// The gateway through which it sends the packets for each destination. The log does not have this either.
+    #[serde(skip)]
+    pub detours: BTreeMap<Destination, GatewayId>,
+    /// A host to which its gateway masquerades connections. Nor does the log have this.
     #[serde(skip)]
     pub masquerades_to: Option<Ipv4Addr>,
     /// Another cluster has followed this one through it. Nor does the log have this.
@@ -354,6 +358,7 @@ impl Evidence {
             facts.forwarded_probes.restrict(|path| subjects.contains(&Subject::Path(path.clone())));
             facts.connections = facts.connections.logged();
             facts.used_paths.clear();
+            facts.detours.clear();
             facts.masquerades_to = None;
             facts.has_follower = false;
             (*id, facts)

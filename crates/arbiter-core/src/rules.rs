@@ -144,6 +144,8 @@ rules! {
         "A route leaves a degraded link for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
     "choose.spares-full-line":
         "No route leaves a degraded link for a full one, or returns to one from a flawless line."
+    "choose.blip-on-detour":
+        "More than ten routes wait 2 s before they leave a failing path, if a detour carries them all."
     "choose.rejoins-replies":
         "After a failover, a route returns as soon as its path works and the site replies through it, unless the replies get back anyway."
     "choose.as-a-group":
@@ -493,6 +495,9 @@ rules! {
         "A cluster stops no gateway of a route that it yields, and still starts those that it has stopped."
     "remediate.not-while-contested":
         "A gateway is not stopped for twice `drift_window` after somebody else has pointed a route at it while its node was silent."
+    "remediate.spares-replies":
+        "A gateway is not stopped while routers that can't be signalled reply through no other one, unless connections fail or EC2 \
+         reports it as impaired."
     "remediate.not-while-it-boots":
         "A gateway is not stopped while EC2's status checks say that it still boots."
     "remediate.cooldown-budget-grace":
@@ -595,6 +600,8 @@ rules! {
         "A route leaves a path that loses its forwarded probes for one that loses less, and returns if it loses more there. No planned move goes to a path that loses more."
     "forwarded.needs-a-difference":
         "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
+    "forwarded.users-outrank":
+        "A lost probe is no fault if a connection of its subnet has been opened through its gateway since, unless it is a large one."
     "forwarded.baseline":
         "What a forwarded probe has reached on one path is expected on all, also after a restart, until the probe leaves the policy."
     "forwarded.undoes-unknown-grace":

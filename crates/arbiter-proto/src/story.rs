@@ -64,7 +64,10 @@ impl Story {
         if happened.is_empty() && !seen.is_empty() {
             happened.push("All routes use their home paths.".to_owned());
         }
-        happened.extend(crate::traffic::way_back_unchecked(&status.routes));
+        if crate::traffic::any_unmeasured(&status.routes) {
+            happened
+                .push("`arbiterctl doctor` names the routes that no probe follows to the site.".to_owned());
+        }
         let problems = explained(&status.problems, &status.alarms);
         let first = problems.first().filter(|problem| problem.urgency != "info");
         let of_blocker = status.blocker.as_ref().map(|it| it.remedy.as_str()).filter(|it| !it.is_empty());

@@ -57,13 +57,9 @@ impl TrafficState {
     }
 }
 
-/// For which routes that seem to carry traffic nothing checks the way from the site back to the subnet, in a sentence.
-pub fn way_back_unchecked(routes: &[v1::RouteStatus]) -> Option<String> {
-    let passing = routes.iter().filter(|route| !route.is_address() && route.packets().flow().passes());
-    let (checked, unchecked): (Vec<_>, Vec<_>) = passing.partition(|route| route.packets().way_back_checked);
-    let names = name_list(unchecked.iter().map(|route| route.id.as_str()), NAMED);
-    let of = if checked.is_empty() { String::new() } else { format!(" to {names}") };
-    (!unchecked.is_empty()).then(|| format!("The return path{of} is not checked."))
+/// Whether a route seems to carry traffic, and nothing shows that the site replies.
+pub fn any_unmeasured(routes: &[v1::RouteStatus]) -> bool {
+    routes.iter().any(|route| route.packets().flow().passes() && !route.is_measured())
 }
 
 /// The names of the routes that [are unverified](v1::RouteStatus::is_unverified), if there are any.
@@ -81,6 +77,7 @@ pub fn headline(routes: &[v1::RouteStatus], confirmed: bool) -> Span {
         TrafficState::Right if !confirmed => Span::new(Style::Warn, "UNCONFIRMED"),
         TrafficState::Right if worst == Some(Flow::Impaired) => Span::new(Style::Warn, "IMPAIRED"),
         TrafficState::Right if unverified(routes).is_some() => Span::new(Style::Warn, "UNVERIFIED"),
+        TrafficState::Right if any_unmeasured(routes) => Span::plain("UNMEASURED"),
         TrafficState::Right => Span::new(Style::Good, "OK"),
         TrafficState::Elsewhere => Span::new(Style::Warn, "ELSEWHERE"),
         TrafficState::Unseen => Span::new(Style::Warn, "UNSEEN"),
@@ -142,6 +139,11 @@ impl v1::RouteStatus {
         self.flow.as_ref().map_or_else(Cow::default, Cow::Borrowed)
     }
 
+    /// See [`flow::Traffic::is_measured`].
+    pub fn is_measured(&self) -> bool {
+        self.packets().way_back_checked || self.is_address()
+    }
+
     /// Whether a planned move has taken it off its first path, and nothing has shown that the site replies.
     pub fn is_unverified(&self) -> bool {
         let Some(trial) = &self.trial else { return false };
@@ -160,6 +162,7 @@ impl v1::RouteStatus {
             flow: traffic.flow(),
             is_detour: traffic.detour,
             is_partial: traffic.partial,
+            is_measured: self.is_measured(),
             away_on,
         }
     }
@@ -258,7 +261,13 @@ mod tests {
             (v1::TrialResult::Open, false, "UNVERIFIED", doubted),
             (v1::TrialResult::Unverified, false, "UNVERIFIED", doubted),
             (v1::TrialResult::Unverified, true, "OK", "Traffic flows"),
-            (v1::TrialResult::Verified, false, "OK", "Traffic flows"),
+            (v1::TrialResult::Verified, true, "OK", "Traffic flows"),
+            (
+                v1::TrialResult::Verified,
+                false,
+                "UNMEASURED",
+                "The paths in use are up (traffic is unmeasured)",
+            ),
         ] {
             let status = drained(result, has_replies);
 

@@ -1,19 +1,8 @@
 //! Only a difference between paths is a fault of a path. What fails alike everywhere is a filter at the site, or a fault of the site.
 
-use super::forwarded_probes::Assessor;
+use super::forwarded_probes::{Assessor, Comparison};
 use crate::forwarded::{Measurement, far_end_probe};
 use crate::policy::Route;
-
-/// What other paths say about a probe that lacks some of its replies.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Comparison {
-    /// Another path passes these packets, or none gets replies that could show it.
-    Differs,
-    /// Another path lacks the same replies.
-    Alike,
-    /// The other paths have not been measured since the loss has begun.
-    Due,
-}
 
 impl Assessor<'_> {
     pub fn compare_paths(&self, route: &Route, lost: &Measurement) -> Comparison {

@@ -1,6 +1,5 @@
 //! What the forwarded probes of all gateways say about each route and path.
 
-use super::comparison::Comparison;
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
 use crate::forwarded::{
@@ -14,6 +13,17 @@ use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{Caveat, Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+
+/// What other paths say about a probe that lacks some of its replies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    /// Another path passes these packets, or none gets replies that could show it.
+    Differs,
+    /// Another path lacks the same replies.
+    Alike,
+    /// The other paths have not been measured since the loss has begun.
+    Due,
+}
 
 pub(super) struct Assessor<'a> {
     pub state: &'a ClusterState,
@@ -122,7 +132,8 @@ impl<'a> Assessor<'a> {
         ];
 
         let faults = in_gateway.into_iter().filter_map(|(loss, place)| Some(fails(result, loss?, place)));
-        faults.fold(self.beyond_gateway(route, result, best), Assessment::and)
+        let worst = faults.fold(self.beyond_gateway(route, result, best), Assessment::and);
+        self.unless_refuted(route, result, worst)
     }
 
     fn beyond_gateway(&self, route: &Route, result: &Measurement, best: Reach) -> Assessment {
@@ -257,7 +268,7 @@ impl<'a> Assessor<'a> {
         self.paths.get(path).filter(|judged| judged.verdict == Verdict::Up).map(|judged| judged.for_ms)
     }
 
-    fn heard_gateway(&self, path: &PathId) -> Option<&'a NodeFacts> {
+    pub fn heard_gateway(&self, path: &PathId) -> Option<&'a NodeFacts> {
         let node = self.policy.node_of_path(path)?;
         self.evidence
             .nodes

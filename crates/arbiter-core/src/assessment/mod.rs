@@ -5,7 +5,7 @@
 //!  forwarded probes ─────┬─► passes, unmeasured or fails ─► failover, refusal, rollback
 //!  pings over the link ──┘
 //!  a route's own probe ────► suspicion ─► a failover on trial
-//!  connection attempts ────► warning, rollback
+//!  connection attempts ────► refutation of a lost probe, warning, rollback
 //!  detours, sessions, lines ► what a packet meets in each direction ─► outputs
 //! ```
 
@@ -15,6 +15,7 @@ mod connections;
 pub(crate) mod directions;
 mod forwarded_probes;
 mod link_pings;
+mod refutation;
 mod replies;
 mod result;
 mod route_probes;

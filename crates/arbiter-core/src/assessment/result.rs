@@ -257,6 +257,8 @@ pub struct Assessments {
     pub suspicions: BTreeMap<RouteId, Suspicion>,
     /// The routes whose own probe is still lost, and was no better on another path.
     pub lost_anyway: BTreeSet<RouteId>,
+    /// The routes whose own probe has a host that the forwarded probes have lost on other paths, too.
+    pub host_is_silent: BTreeSet<RouteId>,
     /// If it has routes with a probe of their own: whether all these have had answers within the last seconds.
     pub carries: Option<bool>,
     /// Its node is silent, and the site still sends the return traffic of these routes through it.
@@ -271,6 +273,7 @@ impl Assessments {
         connections: BTreeMap::new(),
         suspicions: BTreeMap::new(),
         lost_anyway: BTreeSet::new(),
+        host_is_silent: BTreeSet::new(),
         carries: None,
         keeps_return_traffic: BTreeSet::new(),
         replies: BTreeMap::new(),

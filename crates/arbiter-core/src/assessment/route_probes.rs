@@ -1,6 +1,7 @@
 //! A route whose own probe is lost on a path that is `Up` suspects that path. So does an address, if all probes of its routes are lost.
 
-use super::result::{ByPath, Suspicion};
+use super::result::{Assessment, ByPath, Gap, Suspicion};
+use super::silent_site::uses_other_path;
 use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
@@ -29,7 +30,13 @@ pub(super) fn add(
     let assessor = Assessor { state, evidence, paths, now, routes };
 
     for probed in &assessor.routes {
+        let is_host_silent = assessor.is_host_silent(all, probed);
         let assessed = all.entry(probed.assignment.path.clone()).or_default();
+        if is_host_silent {
+            assessed.host_is_silent.insert(probed.route.id.clone());
+            continue;
+        }
+
         *assessed.carries.get_or_insert(true) &=
             probed.fact.state == Verdict::Up || !assessor.has_lasted(probed.assignment, probed.fact);
         if assessor.was_lost_elsewhere(probed) {
@@ -77,7 +84,9 @@ impl Assessor<'_> {
 
         for probed in self.routes.iter().filter(|probed| self.is_stopped(probed) && self.may_try(probed)) {
             let here = &probed.assignment.path;
-            if probed.route.paths.iter().any(|path| path != here && suspected.contains(path)) {
+            let is_other_suspected =
+                probed.route.paths.iter().any(|path| path != here && suspected.contains(path));
+            if is_other_suspected || self.is_host_silent(all, probed) {
                 continue;
             }
 
@@ -89,6 +98,15 @@ impl Assessor<'_> {
             };
             all.entry(here.clone()).or_default().suspicions.insert(probed.route.id.clone(), suspicion);
         }
+    }
+
+    /// What fails alike everywhere is a fault of the host or of the site, and no move would help.
+    fn is_host_silent(&self, all: &ByPath, probed: &Probed<'_>) -> bool {
+        let Probed { route, assignment, probe, .. } = *probed;
+        let forwarded = all.get(&assignment.path).and_then(|assessed| assessed.routes.get(&route.id));
+
+        matches!(forwarded, Some(Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) })) if probe.target == *host)
+            && uses_other_path(all, self.state, route, &assignment.path)
     }
 
     /// Whether nothing but the path or the host explains a loss.

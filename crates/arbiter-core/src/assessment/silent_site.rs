@@ -108,7 +108,7 @@ fn losses_left<'a>(
 
 /// Whether a route to the same destination is probed on another path. Those probes decide, within seconds: either the host answers them,
 /// or the site itself is down.
-fn uses_other_path(all: &ByPath, state: &ClusterState, route: &Route, path: &PathId) -> bool {
+pub(super) fn uses_other_path(all: &ByPath, state: &ClusterState, route: &Route, path: &PathId) -> bool {
     let is_probed_elsewhere = |other: &Route| {
         let used = state.assignments.get(&other.id).filter(|assignment| assignment.path != *path);
         let assessment = used.and_then(|assignment| all.get(&assignment.path)?.routes.get(&other.id));

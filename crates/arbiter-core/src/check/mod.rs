@@ -26,6 +26,7 @@ use crate::command::{Action, Cause, Intent, RestartEnding};
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
+use crate::return_path;
 use crate::state::{ClusterState, RestartLock, Trial};
 use crate::time::LogMs;
 use observed::require;
@@ -77,6 +78,15 @@ pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &Route
         || policy
             .path(to)
             .is_some_and(|to| observed.path_can_take(to, policy.timing.frozen_leaves_after_ms()))
+}
+
+/// Whether the route has failed over, and routers that no gateway signals still reply through this path. A freeze would keep the two
+/// directions apart. It limits such returns all the same, because each needs a failover before it.
+pub fn rejoins_untold_site(state: &ClusterState, evidence: &Evidence, route: &RouteId, to: &PathId) -> bool {
+    let cause = state.assignments.get(route).and_then(|assigned| assigned.cause);
+    cause == Some(Cause::Failover)
+        && !return_path::is_signalled(&state.policy, evidence, to)
+        && observed::Observed::new(state, evidence).delivers_replies(to)
 }
 
 /// The routes whose probes decide the trial of this move.

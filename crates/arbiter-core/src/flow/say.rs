@@ -38,6 +38,8 @@ pub struct Seen<'a> {
     pub flow: Flow,
     pub is_detour: bool,
     pub is_partial: bool,
+    /// A probe or a user gets replies from a host at the site.
+    pub is_measured: bool,
     /// The path that it uses, if that is not its home path.
     pub away_on: Option<&'a str>,
 }
@@ -57,9 +59,23 @@ pub fn sentence(routes: &[Seen<'_>]) -> String {
         Flow::Stopped => format!("The traffic of {names} does not flow"),
         Flow::Unknown if are_all => "It is unknown whether traffic flows".to_owned(),
         Flow::Unknown => format!("It is unknown whether the traffic of {names} flows"),
-        Flow::Impaired if named.iter().all(|it| it.is_detour) => "Traffic flows over a detour".to_owned(),
+        Flow::Impaired if named.iter().all(|it| it.is_detour) => "Traffic takes a detour".to_owned(),
         Flow::Impaired => format!("The traffic of {names} is impaired"),
-        Flow::Flows => "Traffic flows".to_owned(),
+        Flow::Flows => of_working_paths(routes),
+    }
+}
+
+/// A path that is `Up` says nothing about the site behind its router.
+fn of_working_paths(routes: &[Seen<'_>]) -> String {
+    let unmeasured: Vec<&str> =
+        routes.iter().filter(|seen| !seen.is_measured).map(|seen| seen.route).collect();
+    match unmeasured.len() {
+        0 => "Traffic flows".to_owned(),
+        count if count == routes.len() => "The paths in use are up (traffic is unmeasured)".to_owned(),
+        _ => format!(
+            "The paths in use are up (the traffic of {} is unmeasured)",
+            name_list(unmeasured.into_iter(), NAMED)
+        ),
     }
 }
 

@@ -323,8 +323,14 @@ fn answers_that_arrive_through_another_tunnel_are_named() {
 
 #[test]
 fn each_route_that_is_away_is_named_with_its_own_path() {
-    let away =
-        |route, path| Seen { route, flow: Passes, is_detour: false, is_partial: false, away_on: Some(path) };
+    let away = |route, path| Seen {
+        route,
+        flow: Passes,
+        is_detour: false,
+        is_partial: false,
+        is_measured: true,
+        away_on: Some(path),
+    };
     let said = instead(&[away("a", "tunnel-2"), away("b", "tunnel-1"), away("c", "tunnel-2")]);
     assert_eq!(said.as_deref(), Some("b uses tunnel-1 instead. a, c use tunnel-2 instead."));
 }

@@ -2,6 +2,7 @@
 
 use crate::evidence::Evidence;
 use crate::ids::{PathId, RouteId};
+use crate::policy::Route;
 use crate::report::Report;
 use crate::state::ClusterState;
 use crate::verdict::Judgement;
@@ -64,6 +65,11 @@ pub struct Traffic {
 }
 
 impl Traffic {
+    /// Whether replies from a host at the site show its state. An address has no traffic of its own, so nothing is lacking.
+    pub fn is_measured(&self, route: &Route) -> bool {
+        self.way_back != WayBack::Unchecked || route.address().is_some()
+    }
+
     pub(super) fn new(flow: Flow, evidence: String) -> Self {
         Self { flow, evidence, ..Self::default() }
     }

@@ -9,6 +9,7 @@ use crate::ids::{PathId, RouteId};
 use crate::policy::{Path, Route, Target};
 use crate::verdict::{Caveat, Judgement, Viability};
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 pub(super) struct Ways<'a> {
     paths: &'a BTreeMap<PathId, Judgement>,
@@ -32,6 +33,11 @@ impl<'a> Ways<'a> {
         let traffic = Traffic { for_ms: judged.for_ms, ..self.of_outbound(outbound, id, judged) };
         let traffic = match outbound {
             Outbound::LacksAddress(_) => Traffic { for_ms: 0, ..traffic },
+            // The host alone may be dead, and the servers alone may be.
+            Outbound::ConnectionsFail(failure) if let Some((host, for_ms)) = silent_host(judged, route) => {
+                let evidence = format!("{host} no longer answers its forwarded probes, and {failure}");
+                Traffic { for_ms, ..Traffic::new(Flow::Stopped, evidence) }
+            }
             _ if judged.viability == Viability::Works => self.with_return_traffic(traffic, route, id),
             _ => traffic,
         };
@@ -92,6 +98,14 @@ impl<'a> Ways<'a> {
         both.sort();
         let said: Vec<String> = both.iter().filter_map(|id| Some(self.paths.get(*id)?.say(id))).collect();
         format!("no path works. {}", said.join(". And "))
+    }
+}
+
+/// The probed host that has ceased to answer, and since when.
+fn silent_host(judged: &Judgement, route: &Route) -> Option<(Ipv4Addr, u64)> {
+    match *judged.assessed.routes.get(&route.id)? {
+        Assessment::Unmeasured(Gap::HostSilent { host, for_ms }) => Some((host, for_ms?)),
+        _ => None,
     }
 }
 

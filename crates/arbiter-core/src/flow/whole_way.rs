@@ -20,7 +20,9 @@ impl<'a> WholeWays<'a> {
     pub fn new(inputs: &FlowInputs<'a>) -> Self {
         let policy = &*inputs.state.policy;
         let mut of_routes = probed(policy, inputs.evidence);
-        of_routes.retain(|_, _| !planted(Bug::WayBackIgnored));
+        let has_silent_host =
+            |route| inputs.paths.values().any(|path| path.assessed.host_is_silent.contains(route));
+        of_routes.retain(|route, _| !has_silent_host(*route) && !planted(Bug::WayBackIgnored));
 
         let mut of_destinations = BTreeMap::new();
         for (route, said) in of_routes.iter().filter_map(|(id, said)| Some((policy.route(id)?, *said))) {

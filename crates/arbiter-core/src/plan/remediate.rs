@@ -3,7 +3,8 @@
 use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
 use super::stops::{
-    contested, costs_majority, no_other_gateway, owes_start, serves_other_owner, still_boots, stop, unfit,
+    contested, costs_majority, may_deliver_replies, no_other_gateway, owes_start, serves_other_owner,
+    still_boots, stop, unfit,
 };
 use super::{Act, Plan, Situation, restart};
 use crate::command::{Cause, Mode, RestartEnding};
@@ -140,6 +141,7 @@ fn blocker(
         .or_else(|| owes_start(situation, gateway))
         .or_else(|| costs_majority(situation, gateway))
         .or_else(|| contested(situation, gateway, down_ms))
+        .or_else(|| may_deliver_replies(situation, gateway, facts, plan))
     {
         return Some(why);
     }

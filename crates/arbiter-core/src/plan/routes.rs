@@ -6,7 +6,7 @@ use super::Choice;
 use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
-use crate::assessment::Assessment;
+use crate::assessment::{Assessment, Replies};
 use crate::command::{Action, Cause, Mode, Record, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
@@ -258,7 +258,9 @@ impl Case<'_, '_> {
         self.wants(to);
         self.why(reasons.iter().cloned());
         let frozen = self.situation.state.frozen_for(cause, &self.route.id, self.situation.now);
-        if let Some(until) = frozen.filter(|_| !self.leaves_while_frozen(assignment, to, cause)) {
+        let is_exempt =
+            || self.leaves_while_frozen(assignment, to, cause) || self.rejoins_replies(assignment, to, cause);
+        if let Some(until) = frozen.filter(|_| !is_exempt()) {
             let left = HumanMs(until.since_ms(self.situation.now));
             let detail = format!("it would move to {to} ({cause}); it thaws in {left}");
             self.alarm_with_way_out(Code::Frozen, detail, to);
@@ -281,6 +283,14 @@ impl Case<'_, '_> {
         fails
             && !planted(Bug::FrozenOnDeadPath)
             && (must_leave || self.plan.paths.get(to).is_some_and(is_steady))
+    }
+
+    /// Whether the move undoes a failover that the site has not followed.
+    fn rejoins_replies(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
+        let replies = self.plan.paths.get(to).and_then(|path| path.assessed.replies.get(&self.route.id));
+        (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback)
+            && self.plan.groups.is_untold(&self.route.id)
+            && matches!(replies, Some(Replies::OfRouter | Replies::OfHost))
     }
 
     /// Alarms of a route that stays.

@@ -1,6 +1,7 @@
 //! The stop of a gateway, and what forbids it. Remediation and requested restarts share this.
 
-use super::{PlannedAction, Situation};
+use super::{Plan, PlannedAction, Situation};
+use crate::assessment::Replies;
 use crate::command::{Action, Cause};
 use crate::evidence::{InstanceFacts, InstanceState};
 use crate::ids::{NodeId, RouteId};
@@ -123,6 +124,41 @@ fn diverted_for_ms(situation: &Situation<'_>, route: &Route, gateway: &Gateway) 
     let is_foreign = assignment.is_acknowledged() && found.target != assignment.target;
     let is_here = found.gateway.as_ref() == Some(&gateway.id);
     (is_foreign && is_here && facts.target_for_ms <= silent_ms).then_some(facts.target_for_ms)
+}
+
+/// Why a gateway that no node reaches may still deliver the site's replies, which a stop would end: the site sends them through no other
+/// path, EC2 finds nothing wrong, and no connection misses them.
+pub(super) fn may_deliver_replies(
+    situation: &Situation<'_>,
+    gateway: &Gateway,
+    facts: &InstanceFacts,
+    plan: &Plan,
+) -> Option<String> {
+    let state = situation.state;
+    let is_at_home_here = |route: &&Route| {
+        let home = route.paths.first().and_then(|home| state.policy.path(home));
+        home.is_some_and(|home| home.gateway.as_ref() == Some(&gateway.id))
+            && plan.groups.is_untold(&route.id)
+    };
+
+    let mut relying = None;
+    for route in state.policy.routes.iter().filter(is_at_home_here) {
+        let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
+        let Some(assessed) = used.map(|path| &path.assessed) else { continue };
+        if assessed.connections.get(&route.id).is_some_and(|connections| connections.lack_return_traffic) {
+            return None;
+        }
+        if assessed.replies.get(&route.id) == Some(&Replies::Missing) {
+            relying.get_or_insert(&route.id);
+        }
+    }
+
+    relying.filter(|_| !facts.impaired).map(|route| {
+        format!(
+            "it may only be cut off, and still deliver the replies of {route}. It is restarted when connections fail, or when EC2 \
+             reports it as impaired"
+        )
+    })
 }
 
 /// Why a gateway that EC2 has started gets more time.

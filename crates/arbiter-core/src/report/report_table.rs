@@ -354,6 +354,7 @@ impl ReportTable {
                 connections: report.connections.ages_at(report.stamp.plus_ms(age_ms.unwrap_or(0))),
                 forwarded_probes: report.forwarded_probes.facts_at(report.stamp),
                 link_pings: report.detour.forwarded.clone(),
+                detours: report.detour.through.clone(),
                 masquerades_to: report.detour.masquerades_to,
                 has_follower: report.has_follower,
             }

@@ -14,7 +14,7 @@ use crate::return_path;
 use crate::state::Assignment;
 use crate::verdict::bgp::{BgpState, BgpStatus};
 use crate::verdict::route::{is_forwarded, probed};
-use crate::verdict::{self, Freshness, Grade, Viability};
+use crate::verdict::{self, BLIP_MS, Freshness, Grade, Viability};
 
 /// A path is back when it has been `Up` for this long.
 const BACK_MS: u64 = 1_500;
@@ -169,8 +169,17 @@ impl Move<'_, '_> {
             }
         }
 
-        let may_be_blip = here.rank.life == Life::Failing && here.judgement.for_ms < HIDDEN_BY_TCP_MS;
-        unless(may_be_blip && self.subject.group.site == Site::BehindNat, Hold::MayBeBlip)
+        unless(here.rank.life == Life::Failing && here.judgement.for_ms < self.sits_out_ms(), Hold::MayBeBlip)
+    }
+
+    /// For how long a fault costs less than a move. Behind NAT, that resets connections. And if the link returns while EC2 still moves many
+    /// routes, those that have left are parted from their replies, whereas a detour takes all at once in both directions.
+    fn sits_out_ms(&self) -> u64 {
+        match self.subject.group.site {
+            Site::BehindNat => HIDDEN_BY_TCP_MS,
+            _ if self.subject.plan.groups.has_detoured_crowd(self.here.id()) => BLIP_MS,
+            _ => 0,
+        }
     }
 
     /// Only a planted bug asks this.
@@ -334,10 +343,18 @@ impl Move<'_, '_> {
 
     fn drain(&self) -> Waits {
         self.planned()?;
+        unless(self.is_measured_to_lose_replies(), Hold::RepliesLost)?;
         match self.to.judgement.why_bad() {
             Some(why) if self.here.judgement.grade != Grade::Bad => Err(Hold::Degraded(why.clone())),
             _ => Ok(()),
         }
+    }
+
+    /// Whether a host answers here and not there, at a site that will not notice the move. A trial would only repeat that with users.
+    fn is_measured_to_lose_replies(&self) -> bool {
+        self.subject.group.site == Site::Untold
+            && self.here.replies == Some(Replies::OfHost)
+            && self.to.replies == Some(Replies::Missing)
     }
 
     /// Traffic still flows on a degraded link. So the route leaves it only for one that is measured to be better.

@@ -5,7 +5,7 @@
 
 use crate::assessment::{Assessment, Fault};
 use crate::destination::Destination;
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, Verdict};
 use crate::forwarded::{Loss, loss_of};
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Policy, Route};
@@ -14,6 +14,9 @@ use crate::state::{Assignment, ClusterState};
 use crate::time::LogMs;
 use crate::verdict::Judgement;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// EC2 moves so many routes within the time of a blip, also if it has just been busy.
+const MOVED_AT_ONCE: usize = 10;
 
 /// What becomes of the replies when a route moves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,13 +66,19 @@ pub struct Groups {
     places: BTreeMap<RouteId, usize>,
     /// The paths on which a route is at home that no operator holds there. The site keeps replying through them.
     kept_homes: BTreeSet<PathId>,
+    /// The paths with more routes than EC2 moves at once, if a working detour carries them all.
+    detoured_crowds: BTreeSet<PathId>,
 }
 
 impl Groups {
     pub(crate) fn of(state: &ClusterState, evidence: &Evidence, paths: &BTreeMap<PathId, Judgement>) -> Self {
         let facts = Facts { state, evidence, paths };
         let sites = Sites::of(&state.policy, evidence);
-        let mut groups = Self { kept_homes: kept_homes(state), ..Self::default() };
+        let mut groups = Self {
+            kept_homes: kept_homes(state),
+            detoured_crowds: facts.detoured_crowds(),
+            ..Self::default()
+        };
 
         let mut together: BTreeMap<&[PathId], Vec<&Route>> = BTreeMap::new();
         for route in &state.policy.routes {
@@ -106,6 +115,10 @@ impl Groups {
 
     pub(super) fn is_kept_home(&self, path: &PathId) -> bool {
         self.kept_homes.contains(path)
+    }
+
+    pub(super) fn has_detoured_crowd(&self, path: &PathId) -> bool {
+        self.detoured_crowds.contains(path)
     }
 
     fn worst(&self, route: &RouteId, path: &PathId) -> Option<&(Damage, Fault)> {
@@ -223,6 +236,30 @@ impl Facts<'_> {
             (Damage { loss: worst.loss, routes }, Fault::clone(worst))
         });
         findings
+    }
+
+    fn detoured_crowds(&self) -> BTreeSet<PathId> {
+        let mut users: BTreeMap<&PathId, Vec<&Route>> = BTreeMap::new();
+        for route in &self.state.policy.routes {
+            if let Some(assignment) = self.state.assignments.get(&route.id) {
+                users.entry(&assignment.path).or_default().push(route);
+            }
+        }
+
+        users.retain(|path, routes| {
+            routes.len() > MOVED_AT_ONCE
+                && routes.iter().all(|route| self.detour(route, path) == Some(Verdict::Up))
+        });
+        users.into_keys().cloned().collect()
+    }
+
+    /// The verdict on the path through which the gateway of this one sends the packets of a route.
+    fn detour(&self, route: &Route, path: &PathId) -> Option<Verdict> {
+        let policy = &self.state.policy;
+        let through = self.evidence.nodes.get(&policy.node_of_path(path)?)?.detours.get(&route.network()?)?;
+        let mut paths = route.paths.iter().filter_map(|id| policy.path(id));
+        let taken = paths.find(|other| other.gateway.as_ref() == Some(through))?;
+        Some(self.paths.get(&taken.id)?.verdict)
     }
 
     fn assessment(&self, route: &Route, path: &PathId) -> Option<&Assessment> {

@@ -15,7 +15,7 @@ pub enum Hold {
     /// It is `Unknown`, and will have a verdict in a moment.
     Undecided(String),
     SharedFault,
-    /// Behind NAT, the fault of the present path may still be a blip.
+    /// The fault of the present path may still be a blip, which would cost less than the move.
     MayBeBlip,
     Fault(Fault),
     /// Its forwarded probes have no result yet.
@@ -40,6 +40,8 @@ pub enum Hold {
     WantedHere,
     /// The site would reply through another path.
     Asymmetric,
+    /// The same, and the probes through it show that such replies are dropped.
+    RepliesLost,
     /// Its link is worse than its limits, and than the present one.
     Degraded(String),
     /// Something else speaks against a return to it.
@@ -88,7 +90,7 @@ impl fmt::Display for Hold {
             Self::Undecided(why) | Self::Degraded(why) | Self::Flaw(why) => f.write_str(why),
             Self::SharedFault => f.write_str("it may have the same fault"),
             Self::MayBeBlip => {
-                f.write_str("the fault may be a blip, and behind NAT a move resets connections")
+                f.write_str("the fault may be a blip, which costs less than a move")
             }
             Self::Fault(fault) => fault.fmt(f),
             Self::Pending => f.write_str("its probes have no result"),
@@ -106,6 +108,9 @@ impl fmt::Display for Hold {
             Self::Asymmetric => {
                 f.write_str("the site would reply through another path, and nothing shows that this works")
             }
+            Self::RepliesLost => f.write_str(
+                "its probes get no replies, and nothing signals the site. Take the present tunnel out of service at its router",
+            ),
             Self::NotClearlyBetter => f.write_str("its link is not clearly better"),
             Self::LoadMovesAlong => f.write_str(
                 "the link that the route has just left was only congested, and this one would be, too",

@@ -153,6 +153,7 @@ impl ClusterState {
             Cause::Failover | Cause::UnknownGrace if self.leaves_while_frozen(route, path, evidence) => {
                 Ok(())
             }
+            Cause::Failback if check::rejoins_untold_site(self, evidence, route, path) => Ok(()),
             _ => self.frozen_for(cause, route, now).map_or(Ok(()), |until| {
                 let moves = self.policy.timing.freeze_moves;
                 Err(Refusal::Frozen { moves, free_in_ms: until.since_ms(now) })

@@ -167,13 +167,13 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
 fn flow(route: &RouteStatus) -> Span {
     let traffic = route.packets();
     let (evidence, lasts) = (&traffic.evidence, HumanMs(traffic.for_ms));
-    let back =
-        if traffic.way_back_checked || route.is_address() { "" } else { " (the return path is not checked)" };
+    let passes = if route.is_measured() { "traffic flows" } else { "traffic is unmeasured" };
     match traffic.flow() {
-        Flow::Flows if traffic.path == route.committed => {
-            Span::new(Style::Good, format!("traffic flows{back}"))
+        Flow::Flows if traffic.path != route.committed => {
+            Span::new(Style::Warn, format!("{passes}, but takes {}", traffic.path))
         }
-        Flow::Flows => Span::new(Style::Warn, format!("traffic flows, but over {}{back}", traffic.path)),
+        Flow::Flows if route.is_measured() => Span::new(Style::Good, passes),
+        Flow::Flows => Span::plain(format!("the path is up, and {passes}")),
         Flow::Impaired => Span::new(Style::Warn, format!("traffic is impaired for {lasts} ({evidence})")),
         Flow::Unknown => Span::new(Style::Warn, format!("traffic is NOT KNOWN for {lasts} ({evidence})")),
         Flow::Stopped => Span::new(Style::Bad, format!("traffic is INTERRUPTED for {lasts} ({evidence})")),

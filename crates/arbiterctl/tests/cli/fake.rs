@@ -250,6 +250,7 @@ fn flow_of(route: &RouteStatus) -> RouteFlow {
         for_ms: path.for_ms,
         evidence,
         path: path.id.clone(),
+        way_back_checked: state == FlowState::Flows && !route.is_address(),
         ..RouteFlow::default()
     }
 }

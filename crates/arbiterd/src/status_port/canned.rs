@@ -5,7 +5,7 @@ use arbiter_control::{Counters, PlanInputs, PreflightResult, Snapshot, Stage, St
 use arbiter_core::command::{Action, Applied, Cause, Command, EntryId, Mode, Outcome, Proposal, Stamp};
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::{Evidence, NodeFacts, ProbeFact, Verdict};
-use arbiter_core::flow::{Flows, Watch};
+use arbiter_core::flow::{Flows, Watch, WayBack};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PathId, RouteId, Term};
 use arbiter_core::line::LineQuality;
@@ -170,6 +170,18 @@ pub(super) fn snapshot_with(
 pub(crate) fn well() -> Snapshot {
     let policy = policy();
     snapshot_of(state(&policy), reports(&policy))
+}
+
+/// The same at a site that follows the routes, and whose hosts reply to probes.
+pub(super) fn well_and_measured() -> Snapshot {
+    let policy = policy();
+    let reports = reports(&policy);
+    let mut evidence = evidence(&policy, &reports);
+    evidence.nodes.values_mut().for_each(|facts| facts.has_follower = true);
+
+    let mut snapshot = snapshot_with(state(&policy), reports, evidence, Lack::Nothing);
+    snapshot.flows.values_mut().for_each(|traffic| traffic.way_back = WayBack::Checked);
+    snapshot
 }
 
 /// Tunnel 1 is down, texts of EC2 and of a probe contain markup, and a call has just ended.

@@ -89,13 +89,13 @@ fn each_situation_is_told_in_one_line() {
     use Style::{Bad, Good, Warn};
     let told = Situation::ALL.map(|situation| Story::of(&data(&situation.snapshot()).status).headline);
     let expected = [
-        (Good, "Traffic flows, and the next failure will fail over"),
-        (Warn, "Traffic flows, but the next failure will not fail over"),
-        (Warn, "Traffic flows, but the next failure will not fail over"),
-        (Warn, "Traffic flows over a detour, but the next failure will not fail over"),
-        (Warn, "Traffic flows, but no route can move"),
+        (Good, "The paths in use are up (traffic is unmeasured)"),
+        (Warn, "The paths in use are up (traffic is unmeasured), but the next failure will not fail over"),
+        (Warn, "The paths in use are up (traffic is unmeasured), but the next failure will not fail over"),
+        (Warn, "Traffic takes a detour, but the next failure will not fail over"),
+        (Warn, "The paths in use are up (traffic is unmeasured), but no route can move"),
         (Warn, "It is unknown whether the traffic of private-2 flows, and no route can move"),
-        (Warn, "Traffic flows, but no route can move"),
+        (Warn, "The paths in use are up (traffic is unmeasured), but no route can move"),
         (Bad, "No traffic flows"),
     ];
     assert_eq!(told, expected.map(|(style, text)| Span::new(style, text)));
@@ -109,7 +109,13 @@ fn a_silent_witness_is_named_in_the_banner_and_a_dead_leader_is_none() {
     let status = data(&snapshot).status;
     let Story { headline, happened, .. } = Story::of(&status);
     assert_eq!(headline.style, Style::Warn);
-    assert_eq!(happened, ["witness is unreachable.", "The return path is not checked."]);
+    assert_eq!(
+        happened,
+        [
+            "witness is unreachable.",
+            "`arbiterctl doctor` names the routes that no probe follows to the site."
+        ]
+    );
     assert!(status.leader.is_empty() && status.members.iter().all(|member| member.role != "leader"));
 }
 
@@ -377,11 +383,17 @@ fn a_line_that_nothing_measures_has_no_figures() {
 }
 
 #[test]
+fn with_replies_from_a_site_that_follows_a_failover_is_promised() {
+    let headline = Story::of(&data(&canned::well_and_measured()).status).headline;
+    assert_eq!(headline, Span::new(Style::Good, "Traffic flows, and the next failure will fail over"));
+}
+
+#[test]
 fn no_failover_is_promised_while_the_probes_of_the_standby_have_no_result() {
     use arbiter_control::next_failure::NextFailure;
     use arbiter_core::assessment::{Assessment, Gap};
 
-    let mut snapshot = canned::well();
+    let mut snapshot = canned::well_and_measured();
     assert_eq!(NextFailure::among(&snapshot, 3, 3).is_survived, Some(true));
 
     let route = &snapshot.state.policy.routes[0];

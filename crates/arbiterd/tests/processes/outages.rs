@@ -175,10 +175,13 @@ async fn without_the_witness_people_hear_that_the_next_failure_will_not_fail_ove
     let mut cluster = start(pager).await;
     cluster.kill(WITNESS).await;
     let told = until_told(&mut cluster, "pager", "node witness", "problem").await;
-    assert_eq!(told.text("effect"), "Traffic flows. The next failure will not fail over.");
+    assert_eq!(
+        told.text("effect"),
+        "The paths in use are up (traffic is unmeasured). The next failure will not fail over."
+    );
 
     let (_, said) = arbiterctl(&cluster, &["status"]).await;
-    assert!(said.contains("Traffic flows, but the next failure will not fail over"), "{said}");
+    assert!(said.contains("(traffic is unmeasured), but the next failure will not fail over"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -6,6 +6,7 @@ mod bad_choices;
 mod bad_lines;
 mod bad_targets;
 mod bgp;
+mod blips;
 mod choosing;
 mod connections;
 mod drift;

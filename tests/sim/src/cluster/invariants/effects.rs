@@ -4,8 +4,11 @@
 
 use arbiter_core::ids::RouteId;
 
+/// Nobody gets up for a path that is up, so that counts, too.
 pub(super) fn says_all_flows(effect: &str) -> bool {
-    effect.starts_with("Traffic flows")
+    ["Traffic flows", "Traffic takes a detour", "The paths in use are up"]
+        .iter()
+        .any(|words| effect.starts_with(words))
 }
 
 pub(super) fn says_stopped(effect: &str) -> bool {

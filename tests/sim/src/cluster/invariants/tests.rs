@@ -136,14 +136,14 @@ fn the_checks_understand_each_sentence_of_the_product() {
     const ROUTES: [&str; 6] = ["a-10", "a-1", "b", "c", "d", "e"];
     let kinds =
         [(Flow::Stopped, false), (Flow::Stopped, true), (Flow::Unknown, false), (Flow::Impaired, false)];
-    for ((flow, is_partial), count) in
-        kinds.into_iter().flat_map(|kind| [0, 1, 2, 5, 6].map(|count| (kind, count)))
-    {
+    let cases = kinds.into_iter().flat_map(|kind| [0, 1, 2, 5, 6].map(|count| (kind, count)));
+    for (((flow, is_partial), count), is_measured) in cases.flat_map(|case| [(case, true), (case, false)]) {
         let mut seen = ROUTES.map(|route| Seen {
             route,
             flow: Flow::Flows,
             is_detour: false,
             is_partial,
+            is_measured,
             away_on: None,
         });
         seen.iter_mut().take(count).for_each(|route| route.flow = flow);

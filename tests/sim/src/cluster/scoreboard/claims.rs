@@ -6,7 +6,7 @@ use arbiter_control::Snapshot;
 use arbiter_control::next_failure::NextFailure;
 use arbiter_core::availability::{Period, Summary};
 use arbiter_core::command::TrialResult;
-use arbiter_core::flow::{Flow, WayBack};
+use arbiter_core::flow::Flow;
 use arbiter_core::ids::{LogIndex, RouteId};
 use arbiter_core::time::UnixMs;
 use std::collections::BTreeSet;
@@ -59,13 +59,10 @@ impl Listener {
             let result = trial.and_then(|trial| trial.result);
 
             let Some(traffic) = snapshot.flows.get(&route.id) else { continue };
-            let is_unverified = traffic.way_back != WayBack::Checked
-                && matches!(result, None | Some(TrialResult::Unverified))
-                && trial.is_some_and(|trial| route.paths.first() != Some(&trial.to));
             let said = match traffic.flow {
                 Flow::Stopped => Some(Said::Stopped),
                 Flow::Unknown => host_replies.then_some(Said::Unmeasured),
-                Flow::Flows if is_unverified => host_replies.then_some(Said::Unmeasured),
+                Flow::Flows if !traffic.is_measured(route) => host_replies.then_some(Said::Unmeasured),
                 Flow::Flows | Flow::Impaired => Some(Said::Flows),
             };
             claims.said.extend(said.map(|said| (now_ms, said)));

@@ -4,6 +4,7 @@ mod baseline;
 mod no_host;
 mod silent_node;
 mod untold_site;
+mod users;
 
 use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, Outcome, TrialResult};
@@ -11,7 +12,7 @@ use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, speak_bgp, tunnel};
-use crate::flow::{Flow, FlowInputs, Flows, Seen, Watch, sentence};
+use crate::flow::{Flow, FlowInputs, Flows, Seen, Watch, WayBack, sentence};
 use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
@@ -198,6 +199,7 @@ impl Network {
             flow: traffic.flow,
             is_detour: traffic.is_detour,
             is_partial: traffic.is_partial,
+            is_measured: traffic.way_back != WayBack::Unchecked,
             away_on: None,
         });
         sentence(&seen.collect::<Vec<_>>())

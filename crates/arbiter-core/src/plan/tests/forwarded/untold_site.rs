@@ -1,10 +1,12 @@
 //! Sites whose routers always reply through the first tunnel, and sites that filter the probes.
 
-use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS};
+use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
 use crate::command::Cause;
-use crate::fixture::{a_route, eni, set, tunnel};
+use crate::evidence::Evidence;
+use crate::fixture::{a_route, eni, route, set, stop, tunnel};
 use crate::forwarded::{Packet, Stage};
 use crate::plan::tests::add_session;
+use crate::plan::tests::trials::drain;
 use crate::rules::proves;
 use crate::stored::LAST_RELEASED_RULES;
 
@@ -126,4 +128,49 @@ fn with_bfd_a_subnet_that_no_path_serves_does_not_split_its_group() {
         network.run(250, FAULTS[4].1);
         assert_eq!(network.cluster.path_of(1), network.cluster.path_of(3), "at {:?}", network.now);
     }
+}
+
+#[test]
+fn a_freeze_does_not_keep_a_route_from_its_replies() {
+    proves("choose.rejoins-replies");
+    let mut network = with_static_return_routes();
+    for cut in 1..=4 {
+        network = after_a_cut(network);
+        assert_eq!(network.run(5_000, |_| false), [Cause::Failback; 3], "cut {cut}");
+    }
+
+    let state = &network.cluster.state;
+    assert!(state.frozen_until(&route(1), state.log_now()).is_some());
+}
+
+#[test]
+fn a_drain_waits_while_the_standby_is_measured_to_get_no_replies() {
+    for (has_firewalls, moves) in [(true, 0), (false, 3)] {
+        let mut network = Network { has_firewalls, ..with_static_return_routes() };
+        network.run(SHOWN_MS, |_| false);
+        network.cluster.told(drain());
+
+        assert_eq!(network.run(STEADY_MS, |_| false), vec![Cause::Drain; moves], "{has_firewalls}");
+    }
+}
+
+#[test]
+fn a_gateway_that_may_deliver_the_replies_is_restarted_only_if_something_shows_that_it_does_not() {
+    proves("remediate.spares-replies");
+    let mut network = after_a_cut(with_static_return_routes());
+    network.is_first_tunnel_cut = true;
+    network.measure_for(3 * STEADY_MS, |_| false);
+    let unreachable = network.seen(&network.cluster).dead(1, 3 * STEADY_MS);
+    let is_stopped =
+        |seen: &Evidence| network.cluster.plan(seen).actions.iter().any(|planned| planned.action == stop(1));
+    assert!(!is_stopped(&unreachable));
+
+    let mut impaired = unreachable.clone();
+    impaired.host(1).impaired = true;
+    assert!(is_stopped(&impaired));
+
+    let mut missed = unreachable;
+    lose_connections(&mut missed);
+    missed.node(2).connections = std::mem::take(&mut missed.node(1).connections);
+    assert!(is_stopped(&missed));
 }
