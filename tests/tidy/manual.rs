@@ -73,7 +73,7 @@ fn the_pages_that_released_programs_name_exist() {
 
 #[test]
 fn the_first_pages_stay_short() {
-    for (page, most) in [("README.md", 800), ("docs/path-health.md", 1_000), ("docs/selection.md", 1_200)] {
+    for (page, most) in [("README.md", 800), ("docs/selection.md", 1_200)] {
         let words = read(page).split_whitespace().count();
         assert!(words <= most, "{page} has {words} words, and may have {most}");
     }

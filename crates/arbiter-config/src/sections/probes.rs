@@ -22,7 +22,7 @@ keys! {
     PATH = Key::new("path", NameOf("path"), "tunnel-1").or("this, `gateway` or `route`").at("subject");
     /// The gateway that the probe checks, as other nodes reach it. Or a witness that may be restarted.
     GATEWAY = Key::new("gateway", NameOf("gateway"), "strongswan-1").or("this, `path` or `route`").at("subject");
-    /// The route whose whole way the probe checks, to a host at the site and back. It decides [trials](path-health.md#a-planned-move).
+    /// The route whose whole way the probe checks, to a host at the site and back. It decides [trials](selection.md#trials).
     ROUTE = Key::new("route", NameOf("route"), "private-1").or("this, `path` or `gateway`").at("subject");
     /// The nodes that send the probe. For a required probe, only the results of the default observers count.
     OBSERVERS = Key::new("observers", NamesOf("node"), "[\"strongswan-2\", \"witness\"]")

@@ -81,12 +81,12 @@ pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &Route
 }
 
 /// Whether the route has failed over, and routers that no gateway signals still reply through this path. A freeze would keep the two
-/// directions apart. It limits such returns all the same, because each needs a failover before it.
+/// directions apart.
 pub fn rejoins_untold_site(state: &ClusterState, evidence: &Evidence, route: &RouteId, to: &PathId) -> bool {
-    let cause = state.assignments.get(route).and_then(|assigned| assigned.cause);
-    cause == Some(Cause::Failover)
-        && !return_path::is_signalled(&state.policy, evidence, to)
-        && observed::Observed::new(state, evidence).delivers_replies(to)
+    let failed_over = state.assignments.get(route).filter(|assigned| assigned.cause == Some(Cause::Failover));
+    !return_path::is_signalled(&state.policy, evidence, to)
+        && failed_over
+            .is_some_and(|assigned| observed::Observed::new(state, evidence).replies_take(to, assigned))
 }
 
 /// The routes whose probes decide the trial of this move.

@@ -339,11 +339,12 @@ impl<'a> Case<'a> {
         self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
     }
 
-    /// Whether the route has failed over, and forwarded probes get their replies through the new path.
+    /// Whether the route has failed over, and its replies take the new path.
     fn rejoins_replies(&self) -> bool {
-        let cause = self.assigned.and_then(|assigned| assigned.cause);
-        matches!(cause, Some(Cause::Failover | Cause::UnknownGrace))
-            && self.observed.delivers_replies(&self.to.id)
+        self.assigned.is_some_and(|assigned| {
+            matches!(assigned.cause, Some(Cause::Failover | Cause::UnknownGrace))
+                && self.observed.replies_take(&self.to.id, assigned)
+        })
     }
 
     /// Whether the site answers through the new path already.

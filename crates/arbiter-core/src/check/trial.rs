@@ -70,6 +70,16 @@ impl<'a> Observed<'a> {
         self.connections(to).iter().filter_map(Record::answered_one_way).any(|age_ms| age_ms <= moved_ms)
     }
 
+    fn users_lack_replies(&self, assigned: &Assignment) -> bool {
+        self.loses_connections(&assigned.path, assigned.since)
+            || self.misses_attempts(&assigned.path, assigned.since)
+    }
+
+    /// Whether forwarded probes get their replies through `other`, or the users get none where they are.
+    pub fn replies_take(&self, other: &PathId, assigned: &Assignment) -> bool {
+        self.delivers_replies(other) || self.users_lack_replies(assigned)
+    }
+
     /// Whether the open trial of this assignment has failed, and came from `back`.
     pub fn trial_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
         let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
@@ -90,9 +100,8 @@ impl<'a> Observed<'a> {
 
     /// Whether the route has left a path that is still `Unknown`, and lacks return traffic on the new one.
     pub fn unknown_grace_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
-        let lacks_return_traffic = self.lacks_replies(route, &assigned.path)
-            || self.loses_connections(&assigned.path, assigned.since)
-            || self.misses_attempts(&assigned.path, assigned.since);
+        let lacks_return_traffic =
+            self.lacks_replies(route, &assigned.path) || self.users_lack_replies(assigned);
 
         assigned.cause == Some(Cause::UnknownGrace) && self.path_is_unknown(back, 0) && lacks_return_traffic
     }

@@ -60,8 +60,8 @@ codes! {
     /// On the gateway, `swanctl --list-sas` shows the state of the tunnel. Check the router at the other end, too.
     PathDown = "path-down", Warning, "a path is Down",
         "see which probe fails, and since when: `arbiterctl probes`. Then repair the tunnel";
-    /// [Connection attempts](path-health.md) that used to be answered fail, although the path is `Up`: the gateway drops them, or three servers
-    /// have fallen silent. This alone moves no route.
+    /// [Connection attempts](forwarded-probes.md#faults) that used to be answered fail, although the path is `Up`: the gateway drops
+    /// them, or three servers have fallen silent. This alone moves no route.
     NothingReturns = "nothing-returns", Warning, "new connections through a tunnel get no reply",
         "check the gateway's firewall. On the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel";
     /// The path is `Up`, and clearly worse than `max_loss` or `max_round_trip`. Its routes leave it if another path is clearly better.
@@ -76,15 +76,15 @@ codes! {
     /// would not leave a degraded link.
     PingsLimited = "pings-limited", Warning, "a router rate-limits its replies to pings",
         "let the router answer 50 pings a second. If it does, the link has an MTU black hole: ask its provider";
-    /// For two minutes, [connection attempts](path-health.md) have left through one tunnel, and their replies have returned through another. A
-    /// stateful firewall would drop them.
+    /// For two minutes, [connection attempts](forwarded-probes.md#faults) have left through one tunnel, and their replies have returned
+    /// through another. A stateful firewall would drop them.
     AsymmetricRouting = "asymmetric-routing", Warning, "return traffic takes another tunnel",
         "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`";
     /// The path of the route is `Up`, and a [probe of the route](return-path.md#probe-a-route) gets no reply. After 5 s the route tries another
     /// path, and returns if that is no better. If only the probed host is dead, other packets still pass: give the probe several `targets`.
     WayBackBroken = "way-back-broken", Warning, "the return path is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
-    /// A [planned move](path-health.md#a-planned-move) to this path was rolled back, or its gateway drops probes. The path is held down: only
+    /// A [planned move](selection.md#trials) to this path was rolled back, or its gateway drops probes. The path is held down: only
     /// a failover takes it. See [my drain was rolled back](troubleshooting.md#my-drain-was-rolled-back-or-refused).
     PathAvoided = "path-avoided", Warning, "routes avoid a path that is Up, because of a fault or a rollback",
         "check the gateway's firewall and NAT rules, and the site's return route. With BGP, check the router's import policy, local \

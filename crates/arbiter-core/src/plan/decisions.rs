@@ -1,6 +1,6 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::assessment::{Assessment, Fault, Gap};
+use crate::assessment::{Assessment, Fault, Gap, Replies};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
@@ -174,6 +174,19 @@ impl Plan {
         judged.is_some_and(|judged| {
             judged.assessed.keeps_return_traffic.contains(route) && judged.assessed.carries != Some(false)
         })
+    }
+
+    /// Whether the site replies to a route through `other`, and not through the path that it uses. Without forwarded probes, only its
+    /// users show that, and only at a site that nothing signals.
+    pub(crate) fn is_answered_through(&self, route: &RouteId, other: &PathId, used: &PathId) -> bool {
+        let assessed = |path| self.paths.get(path).map(|judged| &judged.assessed);
+        match assessed(other).and_then(|assessed| assessed.replies.get(route)) {
+            Some(replies) => matches!(replies, Replies::OfRouter | Replies::OfHost),
+            None => {
+                let users = assessed(used).and_then(|assessed| assessed.connections.get(route));
+                self.groups.is_untold(route) && users.is_some_and(|users| users.lack_return_traffic)
+            }
+        }
     }
 
     /// Whether a route has left such a path so long ago, and the return traffic has not followed in time.

@@ -6,7 +6,7 @@ use super::Choice;
 use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
-use crate::assessment::{Assessment, Replies};
+use crate::assessment::Assessment;
 use crate::command::{Action, Cause, Mode, Record, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
@@ -287,10 +287,9 @@ impl Case<'_, '_> {
 
     /// Whether the move undoes a failover that the site has not followed.
     fn rejoins_replies(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
-        let replies = self.plan.paths.get(to).and_then(|path| path.assessed.replies.get(&self.route.id));
         (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback)
             && self.plan.groups.is_untold(&self.route.id)
-            && matches!(replies, Some(Replies::OfRouter | Replies::OfHost))
+            && self.plan.is_answered_through(&self.route.id, to, &assignment.path)
     }
 
     /// Alarms of a route that stays.

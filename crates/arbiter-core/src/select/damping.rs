@@ -395,7 +395,7 @@ impl Move<'_, '_> {
     /// Whether the route has failed over, and its replies take the new path. Behind firewalls, it has no traffic until it does so, too.
     fn rejoins_replies(&self) -> bool {
         let Self { here, to, subject, .. } = *self;
-        let is_measured = matches!(to.replies, Some(Replies::OfRouter | Replies::OfHost));
+        let is_measured = subject.plan.is_answered_through(&subject.route.id, to.id(), here.id());
         // Other routes have sat out the fault there, so the gateway has withdrawn nothing.
         let is_certain = subject.group.site == Site::FollowsGroup
             && subject.plan.groups.is_kept_home(to.id())

@@ -34,7 +34,7 @@ pub(super) fn apply_of_last_release(
     state.apply_intents(at, wall_ms, batch, is_justified_by_fewer_probes)
 }
 
-/// These rules heed fewer forwarded probes. Nodes of that release may be in the cluster, and would refuse a move that needs the others.
+/// These rules heed fewer forwarded probes, and no connections in a failback. Nodes of that release may be in the cluster, and would refuse a move that needs the others.
 fn is_justified_by_fewer_probes(
     state: &ClusterState,
     intent: &Intent,
@@ -42,13 +42,19 @@ fn is_justified_by_fewer_probes(
 ) -> Result<(), Refusal> {
     let Action::SetRoute { route, .. } = &intent.action else { return state.is_justified(intent, evidence) };
     let mut evidence = evidence.clone();
-    let measured = evidence.nodes.values_mut().map(|facts| &mut facts.forwarded_probes.measured);
+    let nodes = evidence.nodes.values_mut();
 
     match (intent.cause, state.policy.route(route)) {
-        (Cause::Failback, _) => measured.for_each(Vec::clear),
+        (Cause::Failback, _) => {
+            for facts in nodes {
+                facts.forwarded_probes.measured.clear();
+                facts.connections.records.clear();
+            }
+        }
         (Cause::Failover, Some(route)) => {
             // What has ever passed stays, because it is the standard for the probes of other paths.
-            let of_others = measured.flatten().filter(|result| !concerns(&state.policy, route, result));
+            let measured = nodes.flat_map(|facts| &mut facts.forwarded_probes.measured);
+            let of_others = measured.filter(|result| !concerns(&state.policy, route, result));
             of_others.for_each(|result| result.outcome.reach = Reach::ALL);
         }
         _ => {}

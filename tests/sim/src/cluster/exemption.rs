@@ -63,7 +63,7 @@ exemptions! {
     "T1" AnswersUnknown "answers-unknown" Choice
         "Only [pings through it](detour.md#pings-through-the-other-gateway) show that the route's home gateway drops packets, its router can't be told, and no connection attempt confirms it. If only the pings are dropped, a move would stop the traffic behind firewalls",
     "T1" LooksWell "looks-well" Choice
-        "The probes of the path in use are answered, and [no other evidence](path-health.md) shows that its gateway drops the traffic",
+        "The probes of the path in use are answered, and [no other evidence](forwarded-probes.md#faults) shows that its gateway drops the traffic",
     "T1" EvidenceMuted "evidence-muted" Choice
         "The same, while the probe of the route says nothing: the link is congested or bad, or it was lost on another path too",
     "T1" NoBetter "no-better" Choice
@@ -77,7 +77,7 @@ exemptions! {
     "T1" NextTry "next-try" Choice
         "After a failover of an address in vain, while its holder lives, `retry_after` comes on top, or as long as the tries have lasted",
     "T2" TargetLooksWell "target-looks-well" Choice
-        "The new path looks well, and no ping through its gateway has shown that it carries nothing. With a probe of the route or frequent connections, a [planned move](path-health.md) then costs 3 s and EC2's time, once for each wait",
+        "The new path looks well, and no ping through its gateway has shown that it carries nothing. With a probe of the route or frequent connections, a [planned move](selection.md#trials) then costs 3 s and EC2's time, once for each wait",
     "T2" TargetJustFailed "target-just-failed" World
         "The new path has carried packets within the last 6 s before the decision",
     "T2" FirewallsPart "firewalls-part" Choice

@@ -2,13 +2,14 @@
 
 use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
 use crate::command::Cause;
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{a_route, eni, route, set, stop, tunnel};
 use crate::forwarded::{Packet, Stage};
 use crate::plan::tests::add_session;
-use crate::plan::tests::trials::drain;
+use crate::plan::tests::trials::{answered, drain};
 use crate::rules::proves;
 use crate::stored::LAST_RELEASED_RULES;
+use std::sync::Arc;
 
 /// All three routes are at home on the first tunnel.
 fn with_static_return_routes() -> Network {
@@ -173,4 +174,31 @@ fn a_gateway_that_may_deliver_the_replies_is_restarted_only_if_something_shows_t
     lose_connections(&mut missed);
     missed.node(2).connections = std::mem::take(&mut missed.node(1).connections);
     assert!(is_stopped(&missed));
+}
+
+#[test]
+fn without_forwarded_probes_the_users_show_that_their_replies_have_stayed_at_home() {
+    proves("choose.rejoins-replies");
+    let mut network = after_a_cut(with_static_return_routes());
+    Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = None;
+    let cluster = network.cluster.after(SHOWN_MS);
+
+    let idle = answered(cluster).tunnel(1, Verdict::Up, SHOWN_MS);
+    assert_eq!(cluster.action_for(1, &idle), None);
+
+    let mut failing = idle;
+    lose_connections(&mut failing);
+    failing.node(2).connections = std::mem::take(&mut failing.node(1).connections);
+    failing.node(2).connections.records.iter_mut().for_each(|record| record.answered = Some(2 * SHOWN_MS));
+    assert_eq!(cluster.action_for(1, &failing), Some((tunnel(1), Cause::Failback)));
+
+    for (rules, is_accepted) in [(cluster.state.rules_version, true), (LAST_RELEASED_RULES, false)] {
+        let mut cluster = cluster.clone();
+        cluster.state.rules_version = rules;
+        assert_eq!(
+            cluster.intends(set(1, Some(eni(2)), 1), Cause::Failback, &failing).is_ok(),
+            is_accepted,
+            "{rules}"
+        );
+    }
 }
