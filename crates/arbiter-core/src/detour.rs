@@ -11,6 +11,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Policy, ProbeKind, ProbeRole, Route, Subject};
 use crate::probe::ProbeStatus;
 use crate::report::Detours;
+use crate::select::Groups;
 use crate::state::ClusterState;
 use crate::verdict::Judgement;
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,17 +74,20 @@ pub struct DetourInputs<'a> {
     pub host_ends: bool,
     /// The verdicts on all paths.
     pub paths: &'a BTreeMap<PathId, Judgement>,
+    pub groups: &'a Groups,
     /// Whether the other gateways answer over the link, and take detours.
     pub links: &'a BTreeMap<GatewayId, Verdict>,
 }
 
 /// The detours that a gateway should have. `present`: those that it has.
 pub fn detours(inputs: &DetourInputs<'_>, present: &Detours) -> Detours {
+    let stranded = inputs.stranded_by_drain();
     let mut detours = Detours::new();
     for route in &inputs.state.policy.routes {
         let Some(destination) = inputs.behind_tunnels(route) else { continue };
         if !detours.contains_key(&destination)
-            && let Some(through) = inputs.detour(route, present.get(&destination))
+            && let Some(through) =
+                inputs.detour(route, present.get(&destination), stranded.contains(&destination))
         {
             detours.insert(destination, through);
         }
@@ -131,11 +135,29 @@ impl DetourInputs<'_> {
         (destination.ipv4().is_some() && !destination.is_everything() && !has_vpc).then_some(destination)
     }
 
-    fn detour(&self, route: &Route, present: Option<&GatewayId>) -> Option<GatewayId> {
+    /// The destinations of the routes that stay with this gateway during its drain, because no other path gets their replies.
+    fn stranded_by_drain(&self) -> BTreeSet<Destination> {
+        let stays = |route: &&Route| {
+            let used = self.state.assignments.get(&route.id).map(|assignment| &assignment.path);
+            let Some(own) = used.filter(|path| self.tunnels.contains_key(*path)) else { return false };
+            let mut others =
+                route.paths.iter().filter(|path| *path != own).filter_map(|path| self.paths.get(path));
+            self.paths
+                .get(own)
+                .is_some_and(|from| others.any(|to| self.groups.loses_replies(&route.id, from, to)))
+        };
+
+        let routes = self.state.policy.routes.iter().filter(|_| self.state.is_drained(&self.gateway.id));
+        routes.filter(stays).filter_map(Route::network).collect()
+    }
+
+    fn detour(&self, route: &Route, present: Option<&GatewayId>, is_stranded: bool) -> Option<GatewayId> {
         let own: Vec<&Tunnel> = route.paths.iter().filter_map(|path| self.tunnels.get(path)).collect();
         let (through, is_good) = self.best_other(route, present)?;
         // Planned work is no reason for a worse way.
-        let is_drained = self.state.is_drained(&self.gateway.id) && !self.state.distrusts_any(&route.paths);
+        let is_drained = self.state.is_drained(&self.gateway.id)
+            && !self.state.distrusts_any(&route.paths)
+            && !is_stranded;
         let leaves = (self.host_ends || is_drained) && is_good;
         if own.is_empty() || own.contains(&&Tunnel::Works) && !leaves {
             return None;

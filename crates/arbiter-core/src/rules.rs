@@ -496,8 +496,7 @@ rules! {
     "remediate.not-while-contested":
         "A gateway is not stopped for twice `drift_window` after somebody else has pointed a route at it while its node was silent."
     "remediate.spares-replies":
-        "A gateway is not stopped while routers that can't be signalled reply through no other one, unless connections fail or EC2 \
-         reports it as impaired."
+        "A gateway is not stopped while forwarded probes don't show that routers without BFD or BGP have left it, unless EC2 reports it as impaired."
     "remediate.not-while-it-boots":
         "A gateway is not stopped while EC2's status checks say that it still boots."
     "remediate.cooldown-budget-grace":

@@ -43,12 +43,18 @@ fn silent_home<'a>(policy: &Policy, evidence: &Evidence, route: &'a Route) -> Op
     (!has_started).then_some(home)
 }
 
-/// The routes on a path whose connections lack their return traffic, and whose probes don't show it either.
+/// The routes on a path that show no reply, if the connections of one of them lack their return traffic. A silent node signals for none of
+/// its routes, so the idle ones fare alike.
 fn without_any_reply(assessed: &Assessments) -> impl Iterator<Item = &RouteId> {
-    let is_answered =
-        |id| assessed.carries == Some(true) || assessed.routes.get(id).is_some_and(Assessment::reaches_host);
-    let unanswered = assessed.connections.iter().filter(|(_, connections)| connections.lack_return_traffic);
-    unanswered.map(|(id, _)| id).filter(move |id| !is_answered(*id))
+    let is_probed = |id: &RouteId| {
+        assessed.carries == Some(true) || assessed.routes.get(id).is_some_and(Assessment::reaches_host)
+    };
+    let unproved = assessed.connections.iter().filter(move |(id, _)| !is_probed(id));
+
+    let is_missed = unproved.clone().any(|(_, users)| users.lack_return_traffic);
+    unproved
+        .filter(move |(_, users)| is_missed && (users.lack_return_traffic || !users.has_replies))
+        .map(|(id, _)| id)
 }
 
 /// The forwarded probes of a route whose home path has a silent node.

@@ -339,10 +339,10 @@ impl<'a> Case<'a> {
         self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
     }
 
-    /// Whether the route has failed over, and its replies take the new path.
+    /// Whether the route has had to leave, and its replies take the new path.
     fn rejoins_replies(&self) -> bool {
         self.assigned.is_some_and(|assigned| {
-            matches!(assigned.cause, Some(Cause::Failover | Cause::UnknownGrace))
+            matches!(assigned.cause, Some(Cause::Failover | Cause::UnknownGrace | Cause::Drain))
                 && self.observed.replies_take(&self.to.id, assigned)
         })
     }

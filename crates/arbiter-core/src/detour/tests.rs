@@ -40,13 +40,15 @@ impl Case {
     /// The detours, as destinations and gateways.
     fn detours(&self) -> Vec<(String, String)> {
         let state = &self.cluster.state;
+        let plan = self.cluster.plan(&self.evidence);
         let inputs = DetourInputs {
             state,
             gateway: state.policy.gateway(&gateway(1)).expect("the reference case has it"),
             address: Some([172, 16, 1, 157].into()),
             tunnels: &BTreeMap::from([(tunnel(1), self.own)]),
             host_ends: self.host_ends,
-            paths: &self.cluster.plan(&self.evidence).paths,
+            paths: &plan.paths,
+            groups: &plan.groups,
             links: &BTreeMap::from([(gateway(2), self.link)]),
         };
         let detours = detours(&inputs, &self.present);

@@ -1,6 +1,6 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::assessment::{Assessment, Fault, Gap, Replies};
+use crate::assessment::{Assessment, Failure, Fault, Gap, Replies};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
@@ -184,7 +184,10 @@ impl Plan {
             Some(replies) => matches!(replies, Replies::OfRouter | Replies::OfHost),
             None => {
                 let users = assessed(used).and_then(|assessed| assessed.connections.get(route));
-                self.groups.is_untold(route) && users.is_some_and(|users| users.lack_return_traffic)
+                self.groups.is_untold(route)
+                    && users.is_some_and(|users| {
+                        users.lack_return_traffic || matches!(users.failure(), Some(Failure::Unanswered(_)))
+                    })
             }
         }
     }
@@ -200,11 +203,12 @@ impl Plan {
         let unknown_ms = self.paths.get(from).map_or(0, |judged| judged.for_ms);
         let loses_probes =
             self.assessment(route, to) == Some(&Assessment::Unmeasured(Gap::NoReply { is_in_use: true }));
-        let connections = self.paths.get(to).and_then(|judged| judged.assessed.connections.get(route));
+        let mut connections =
+            self.paths.get(to).into_iter().flat_map(|judged| judged.assessed.connections.values());
 
         arrived_ms.min(unknown_ms) >= SITE_FOLLOWS_MS
             && self.keeps_return_traffic(route, from)
-            && (loses_probes || connections.is_some_and(|connections| connections.lack_return_traffic))
+            && (loses_probes || connections.any(|connections| connections.lack_return_traffic))
     }
 
     /// Whether the path is `Up` or `Unknown`.

@@ -150,6 +150,13 @@ impl<'a> Judge<'a> {
             _ if self.has_left_its_return_traffic(case) => {
                 Some(Finding::Failed(format!("its return traffic has not followed to {}", case.trial.to)))
             }
+            // With many subnets the probes take turns, and a turn that has not come is no loss.
+            Assessment::Unmeasured(Gap::NoReply { is_in_use: false })
+            | Assessment::Passes(Proof { in_use_age_ms: None, .. })
+                if self.has_verified_companion(case) =>
+            {
+                Some(Finding::Open)
+            }
             Assessment::Unmeasured(Gap::NoReply { .. }) | Assessment::Passes(_)
                 if !case.trial.is_rescue() && self.fails_by_silence(case) =>
             {
@@ -157,6 +164,20 @@ impl<'a> Judge<'a> {
             }
             _ => Some(Finding::Open),
         }
+    }
+
+    /// Whether a host has replied to another route since it has made the same move.
+    fn has_verified_companion(&self, case: &Case<'_>) -> bool {
+        let Situation { state, .. } = *self.situation;
+        let Some(path) = self.plan.paths.get(&case.trial.to) else { return false };
+        let has_moved_too = |route| {
+            let trial = state.assignments.get(route).and_then(|assignment| assignment.trial.as_ref());
+            trial.is_some_and(|trial| trial.is_same_move(case.trial, &state.policy))
+        };
+        path.assessed
+            .routes
+            .iter()
+            .any(|(route, assessment)| assessment.proves_return_path() && has_moved_too(route))
     }
 
     /// A path is blamed only if it measures worse than the one that the route has left.
@@ -224,6 +245,7 @@ impl<'a> Judge<'a> {
         };
 
         return_path::can_tell(&state.policy, from).is_ok()
+            && !self.plan.groups.is_untold(&case.route.id)
             && (*cause == Cause::Drain || cause.is_asked_for() && is_vacated())
     }
 

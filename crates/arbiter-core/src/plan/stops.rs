@@ -1,7 +1,6 @@
 //! The stop of a gateway, and what forbids it. Remediation and requested restarts share this.
 
 use super::{Plan, PlannedAction, Situation};
-use crate::assessment::Replies;
 use crate::command::{Action, Cause};
 use crate::evidence::{InstanceFacts, InstanceState};
 use crate::ids::{NodeId, RouteId};
@@ -126,8 +125,8 @@ fn diverted_for_ms(situation: &Situation<'_>, route: &Route, gateway: &Gateway) 
     (is_foreign && is_here && facts.target_for_ms <= silent_ms).then_some(facts.target_for_ms)
 }
 
-/// Why a gateway that no node reaches may still deliver the site's replies, which a stop would end: the site sends them through no other
-/// path, EC2 finds nothing wrong, and no connection misses them.
+/// Why a gateway that no node reaches may still deliver the site's replies, which a stop would end: no host is seen to send them through
+/// another path, and EC2 finds nothing wrong. The users can't tell, because only that gateway would see their replies.
 pub(super) fn may_deliver_replies(
     situation: &Situation<'_>,
     gateway: &Gateway,
@@ -138,25 +137,19 @@ pub(super) fn may_deliver_replies(
     let is_at_home_here = |route: &&Route| {
         let home = route.paths.first().and_then(|home| state.policy.path(home));
         home.is_some_and(|home| home.gateway.as_ref() == Some(&gateway.id))
-            && plan.groups.is_untold(&route.id)
+    };
+    let has_left_its_replies = |route: &&Route| {
+        let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
+        let replies = used.and_then(|path| path.assessed.replies.get(&route.id));
+        plan.groups.is_untold(&route.id) && replies.is_some_and(|replies| !replies.reach_users())
     };
 
-    let mut relying = None;
-    for route in state.policy.routes.iter().filter(is_at_home_here) {
-        let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
-        let Some(assessed) = used.map(|path| &path.assessed) else { continue };
-        if assessed.connections.get(&route.id).is_some_and(|connections| connections.lack_return_traffic) {
-            return None;
-        }
-        if assessed.replies.get(&route.id) == Some(&Replies::Missing) {
-            relying.get_or_insert(&route.id);
-        }
-    }
-
-    relying.filter(|_| !facts.impaired).map(|route| {
+    let route = state.policy.routes.iter().filter(is_at_home_here).find(has_left_its_replies)?;
+    (!facts.impaired).then(|| {
         format!(
-            "it may only be cut off, and still deliver the replies of {route}. It is restarted when connections fail, or when EC2 \
-             reports it as impaired"
+            "it may only be cut off, and still deliver the replies of {}. It is restarted when EC2 reports it as impaired, or by \
+             `arbiterctl gateway restart`",
+            route.id
         )
     })
 }

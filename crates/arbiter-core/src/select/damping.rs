@@ -342,19 +342,16 @@ impl Move<'_, '_> {
     }
 
     fn drain(&self) -> Waits {
+        let Subject { plan, route, .. } = self.subject;
         self.planned()?;
-        unless(self.is_measured_to_lose_replies(), Hold::RepliesLost)?;
+        unless(
+            plan.groups.loses_replies(&route.id, self.here.judgement, self.to.judgement),
+            Hold::RepliesLost,
+        )?;
         match self.to.judgement.why_bad() {
             Some(why) if self.here.judgement.grade != Grade::Bad => Err(Hold::Degraded(why.clone())),
             _ => Ok(()),
         }
-    }
-
-    /// Whether a host answers here and not there, at a site that will not notice the move. A trial would only repeat that with users.
-    fn is_measured_to_lose_replies(&self) -> bool {
-        self.subject.group.site == Site::Untold
-            && self.here.replies == Some(Replies::OfHost)
-            && self.to.replies == Some(Replies::Missing)
     }
 
     /// Traffic still flows on a degraded link. So the route leaves it only for one that is measured to be better.
@@ -392,7 +389,7 @@ impl Move<'_, '_> {
         self.subject.has_failed_over() && both.is_some_and(|((_, theirs), own)| theirs.noted < own.index)
     }
 
-    /// Whether the route has failed over, and its replies take the new path. Behind firewalls, it has no traffic until it does so, too.
+    /// Whether the route has had to leave, and its replies take the new path. Behind firewalls, it has no traffic until it does so, too.
     fn rejoins_replies(&self) -> bool {
         let Self { here, to, subject, .. } = *self;
         let is_measured = subject.plan.is_answered_through(&subject.route.id, to.id(), here.id());
@@ -404,7 +401,9 @@ impl Move<'_, '_> {
             && !to.judgement.assessed.is_pending();
 
         let is_nearer = to.rank.rivals > here.rank.rivals && to.rank.place > here.rank.place;
-        is_nearer && subject.has_failed_over() && (is_measured || is_certain)
+        let was_drained = subject.assignment().is_some_and(|last| last.cause == Some(Cause::Drain));
+        let has_left = subject.has_failed_over() || was_drained && subject.group.site == Site::Untold;
+        is_nearer && has_left && (is_measured || is_certain)
     }
 
     /// No hold-down delays this.

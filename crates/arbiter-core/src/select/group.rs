@@ -3,7 +3,7 @@
 //! BFD tells a router only whether to use a tunnel at all. So the replies of all routes with the same paths move together, and a fault of
 //! one is a fault of all. Each other route is a group of its own.
 
-use crate::assessment::{Assessment, Fault};
+use crate::assessment::{Assessment, Fault, Replies};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::forwarded::{Loss, loss_of};
@@ -111,6 +111,14 @@ impl Groups {
     /// Whether nothing can tell the routers of this route's site that it has moved.
     pub fn is_untold(&self, route: &RouteId) -> bool {
         self.site(route) == Some(Site::Untold)
+    }
+
+    /// Whether a host answers the route through one path and not through the other, at a site that will not notice a move. A trial would
+    /// only repeat that with users.
+    pub(crate) fn loses_replies(&self, route: &RouteId, from: &Judgement, to: &Judgement) -> bool {
+        self.is_untold(route)
+            && from.assessed.replies.get(route) == Some(&Replies::OfHost)
+            && to.assessed.replies.get(route) == Some(&Replies::Missing)
     }
 
     pub(super) fn is_kept_home(&self, path: &PathId) -> bool {

@@ -149,6 +149,7 @@ impl DetourTask {
             tunnels,
             host_ends: own.is_some_and(|judgement| judgement.verdict == Verdict::Down),
             paths: &snapshot.plan.paths,
+            groups: &snapshot.plan.groups,
             links,
         }
     }

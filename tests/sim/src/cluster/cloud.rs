@@ -18,6 +18,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+/// EC2 shows a failed status check after this time.
+const IMPAIRED_AFTER_MS: u64 = 120_000;
+
 /// The faults of calls, each with its probability in per mille.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct CallFaults {
@@ -87,6 +90,8 @@ pub(super) struct Inner {
     pub(super) routes_denied_to: Option<NodeId>,
     /// The role of all nodes may not write the owner tag.
     pub(super) denies_tags: bool,
+    /// The instances that run, and whose hosts are dead.
+    dead_since_ms: BTreeMap<InstanceId, u64>,
     ec2: Ec2,
     /// No instance stops or boots faster.
     changes_take: Duration,
@@ -132,6 +137,7 @@ impl Cloud {
             denied: Denied::default(),
             routes_denied_to: None,
             denies_tags: false,
+            dead_since_ms: BTreeMap::new(),
             ec2,
             changes_take: Duration::ZERO,
             fleet: Fleet::default(),
@@ -303,6 +309,19 @@ impl Cloud {
 
     pub(super) fn instances(&self) -> BTreeMap<InstanceId, InstanceState> {
         self.with(|inner| inner.ec2.instances.iter().map(|(id, seen)| (id.clone(), seen.state)).collect())
+    }
+
+    /// EC2's status checks run every minute. They fail for a host that is dead, and not for one that is only cut off from the nodes.
+    pub fn check_status(&self, id: &InstanceId, is_dead: bool) {
+        let now_ms = self.trace.now_ms();
+        self.with(|inner| {
+            if !is_dead {
+                inner.dead_since_ms.remove(id);
+            }
+            let is_impaired = is_dead
+                && now_ms >= *inner.dead_since_ms.entry(id.clone()).or_insert(now_ms) + IMPAIRED_AFTER_MS;
+            inner.ec2.instances.get_mut(id).map(|instance| instance.impaired = is_impaired)
+        });
     }
 
     /// AWS retires the instance at this date, or no longer.

@@ -71,6 +71,7 @@ impl Sim {
             let node = machine.node;
             let state = self.cloud.instance(&machine.instance);
             let runs = state == InstanceState::Running;
+            self.cloud.check_status(&machine.instance, runs && self.truth.host_is_dead(node));
             if !runs && !self.truth.host_is_dead(node) {
                 self.trace.say(format!("host {node} goes down: its instance is {state}"));
                 self.host_dies(node);

@@ -285,13 +285,13 @@ fn a_route_returns_to_a_silent_node_only_if_nothing_has_been_answered_since_it_l
 }
 
 #[test]
-fn it_also_returns_if_the_sites_own_connections_still_arrive_there() {
+fn it_also_returns_with_its_idle_neighbour_if_the_sites_own_connections_still_arrive_there() {
     let pair = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
     let seen = |attempted, answered| Record { pair, attempted, answered, lost: None, was_forwarded: true };
     let before = seen(Some(5 * WATCHED_MS), Some(5 * WATCHED_MS));
 
     for (at_home, attempted, expected) in [
-        (vec![before], None, vec![Cause::TakenBack]),
+        (vec![before], None, vec![Cause::TakenBack; 2]),
         (vec![before], Some(0), Vec::new()),
         (Vec::new(), None, Vec::new()),
     ] {

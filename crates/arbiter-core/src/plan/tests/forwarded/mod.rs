@@ -794,7 +794,7 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
 
             network.measure(&|_| false);
             acts(&mut network.cluster, |cluster| {
-                let mut seen = evidence(cluster, &network.senders, network.now);
+                let mut seen = evidence(cluster, &network.senders, network.now).with_follower();
                 seen.node(1).connections = Sample { sees_all: true, records: vec![before] };
                 seen.node(2).connections = Sample { sees_all: true, records: Vec::from_iter(since) };
                 seen

@@ -1,9 +1,9 @@
 //! Sites whose routers always reply through the first tunnel, and sites that filter the probes.
 
 use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
-use crate::command::Cause;
+use crate::command::{Cause, Operation};
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{a_route, eni, route, set, stop, tunnel};
+use crate::fixture::{a_route, eni, gateway, route, set, stop, tunnel};
 use crate::forwarded::{Packet, Stage};
 use crate::plan::tests::add_session;
 use crate::plan::tests::trials::{answered, drain};
@@ -156,7 +156,20 @@ fn a_drain_waits_while_the_standby_is_measured_to_get_no_replies() {
 }
 
 #[test]
-fn a_gateway_that_may_deliver_the_replies_is_restarted_only_if_something_shows_that_it_does_not() {
+fn after_a_drain_a_route_returns_to_its_replies_at_once() {
+    proves("choose.rejoins-replies");
+    let mut network = Network { is_untold: false, preferred: Some(2), ..with_static_return_routes() };
+    network.cluster.told(drain());
+    assert_eq!(network.run(2 * SHOWN_MS, |_| false), [Cause::Drain; 3]);
+
+    (network.is_untold, network.preferred) = (true, Some(1));
+    network.cluster.told(Operation::Undrain { gateway: gateway(1) });
+    network.cluster.state.note_black_hole(&tunnel(1));
+    assert_eq!(network.run(2 * SHOWN_MS, |_| false), [Cause::Failback; 3]);
+}
+
+#[test]
+fn a_gateway_that_may_deliver_the_replies_is_restarted_only_if_ec2_finds_it_impaired() {
     proves("remediate.spares-replies");
     let mut network = after_a_cut(with_static_return_routes());
     network.is_first_tunnel_cut = true;
@@ -166,14 +179,9 @@ fn a_gateway_that_may_deliver_the_replies_is_restarted_only_if_something_shows_t
         |seen: &Evidence| network.cluster.plan(seen).actions.iter().any(|planned| planned.action == stop(1));
     assert!(!is_stopped(&unreachable));
 
-    let mut impaired = unreachable.clone();
+    let mut impaired = unreachable;
     impaired.host(1).impaired = true;
     assert!(is_stopped(&impaired));
-
-    let mut missed = unreachable;
-    lose_connections(&mut missed);
-    missed.node(2).connections = std::mem::take(&mut missed.node(1).connections);
-    assert!(is_stopped(&missed));
 }
 
 #[test]
