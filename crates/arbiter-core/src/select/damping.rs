@@ -99,7 +99,7 @@ impl Move<'_, '_> {
     pub fn objection(&self, criterion: Criterion) -> Option<Hold> {
         let to = self.to;
         Some(match criterion {
-            Criterion::Life | Criterion::Readiness | Criterion::Suspicion => self.not_up(),
+            Criterion::Life | Criterion::Readiness | Criterion::Suspicion => self.why_unusable(),
             Criterion::Damage => Hold::Fault(to.fault()?.clone()),
             Criterion::Restart => Hold::Restarting,
             Criterion::HoldDown if self.rejoins_replies() => return None,

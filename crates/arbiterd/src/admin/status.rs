@@ -199,9 +199,12 @@ fn for_route(snapshot: &Snapshot, route: &Route, path: &v1::PathStatus) -> v1::P
     let id = path.id.as_str().into();
     let present = snapshot.state.assignments.get(&route.id);
     let fault = present.and_then(|present| snapshot.plan.fault_beyond(&route.id, &id, &present.path));
-    let degraded = snapshot.plan.hold(&route.id, &id).filter(|hold| matches!(hold, Hold::Degraded(_)));
+    let hold = snapshot
+        .plan
+        .hold(&route.id, &id)
+        .filter(|hold| matches!(hold, Hold::Degraded(_) | Hold::RepliesLost));
 
-    let refusal = fault.map(ToString::to_string).or(degraded.map(ToString::to_string));
+    let refusal = fault.map(ToString::to_string).or(hold.map(ToString::to_string));
     v1::PathStatus {
         distrusted: path.distrusted || refusal.is_some(),
         fault: refusal,
