@@ -114,7 +114,8 @@ class InAccount(unittest.TestCase):
             self.ec2.create_route(RouteTableId=self.tables[own], **route)
             values = {"other": self.gateways[other], "other_table": self.tables[other], "table": self.tables[own], "number": own + 1}
             (self.folder / f"{own}.sh").write_text(SETTINGS.format(**values))
-        programs.run("arbiterd init --script 0.sh 1.sh --site-host 10.10.3.10", cwd=self.folder, env=self.environment, stderr=subprocess.DEVNULL)
+        init = "arbiterd init --script 0.sh 1.sh --site-host 10.10.3.10"
+        programs.run(init, cwd=self.folder, env=self.environment, stderr=subprocess.DEVNULL)
 
     def run_program(self, *words: str) -> subprocess.CompletedProcess:
         return subprocess.run(words, cwd=self.folder, env=self.environment, text=True, capture_output=True, timeout=600)

@@ -81,7 +81,7 @@ pub enum Subcommand {
     /// Prepare a new cluster, on your own machine. Changes nothing in AWS.
     ///
     /// Finds the gateways as `discover` does. Writes cluster.toml, aws.sh with the commands for AWS, a token for each node, and your own key
-    /// with a context for arbiterctl. For a new witness and for BGP, it also needs the permission `ec2:DescribeSubnets`.
+    /// with a context for arbiterctl. For a new witness, `--site-host` and BGP, it also needs the permission `ec2:DescribeSubnets`.
     Init(InitOptions),
     /// Make this host a node, with a token from `init` or from `arbiterctl member invite`. Needs root.
     ///

@@ -14,11 +14,15 @@ use std::path::Path;
 /// More interfaces than EC2 returns in two pages.
 const OTHER_INTERFACES: usize = 1_100;
 
-/// An EC2 that allows only what `arbiterd iam-policy --observe` prints. Its VPC has a witness, and many other interfaces.
+/// An EC2 that allows only what `arbiterd iam-policy --observe` prints.
 async fn ec2(folder: &Path) -> EndpointHandle {
     let policy = arbiterd(folder).args(["iam-policy", "--observe"]).output().await.unwrap().stdout;
     let role = Role::Only(IamPolicy::parse(std::str::from_utf8(&policy).unwrap()).unwrap());
-    let settings = EndpointSettings { roles: Roles::new(role), ..EndpointSettings::default() };
+    ec2_with(EndpointSettings { roles: Roles::new(role), ..EndpointSettings::default() }).await
+}
+
+/// Its VPC has a witness, and many other interfaces.
+async fn ec2_with(settings: EndpointSettings) -> EndpointHandle {
     let ec2 = Endpoint::start(settings).await.unwrap();
     let (zone, subnet) = ("cn-north-1c", "subnet-0c3d4e5f60718293a");
     let added = ec2.world().edit(|world, _| {
@@ -168,8 +172,7 @@ async fn init_without_scripts_shows_the_command_that_works() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn init_goes_without_a_host_at_the_site_only_if_told_so() {
-    let folder = tempfile::tempdir().unwrap();
-    let ec2 = ec2(folder.path()).await;
+    let ec2 = ec2_with(EndpointSettings::default()).await;
     let begun = "arbiterd init --far-end 169.254.100.1 169.254.200.1";
 
     let (code, errors, policy) = init(&ec2, begun).await;
