@@ -202,6 +202,14 @@ impl<'a> Assessor<'a> {
             .find(|path| self.relayed_ms(path, result).is_some_and(|age_ms| age_ms <= result.age_ms))
     }
 
+    /// A standby waits for no reply, so its result can be here before the reply is reported. That of the round before counts, too.
+    pub fn is_relayed(&self, route: &Route, result: &Measurement) -> bool {
+        let round_ms =
+            if result.outcome.role == Role::InUse { 0 } else { self.first_results_ms(&result.key.path) };
+        let mut relayed = route.paths.iter().filter_map(|path| self.relayed_ms(path, result));
+        relayed.any(|age_ms| age_ms <= result.age_ms + round_ms)
+    }
+
     /// Whether a reply would have been seen on each path that could carry it.
     fn sees_all_replies(&self, route: &Route, result: &Measurement) -> bool {
         route.paths.iter().filter(|path| **path != result.key.path).all(|path| {

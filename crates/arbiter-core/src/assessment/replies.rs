@@ -54,7 +54,7 @@ fn of_route(
         let replies = match (is_complete, has_host) {
             (true, true) => Replies::OfHost,
             (true, false) => Replies::OfRouter,
-            (false, true) if probes.relaying_path(route, result).is_some() => Replies::Relayed,
+            (false, true) if probes.is_relayed(route, result) => Replies::Relayed,
             (false, _) => Replies::Missing,
         };
         let best = subnets.entry(key.source).or_insert(replies);

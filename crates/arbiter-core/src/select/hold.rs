@@ -109,7 +109,8 @@ impl fmt::Display for Hold {
                 f.write_str("the site would reply through another path, and nothing shows that this works")
             }
             Self::RepliesLost => f.write_str(
-                "its probes get no replies, and nothing signals the site. Take the present tunnel out of service at its router",
+                "the probes through the other path get no replies, and nothing signals the site. Take the tunnel in use out of service \
+                 at its router",
             ),
             Self::NotClearlyBetter => f.write_str("its link is not clearly better"),
             Self::LoadMovesAlong => f.write_str(

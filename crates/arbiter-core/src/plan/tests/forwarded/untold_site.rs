@@ -156,6 +156,19 @@ fn a_drain_waits_while_the_standby_is_measured_to_get_no_replies() {
 }
 
 #[test]
+fn a_reply_that_is_still_on_its_way_holds_no_drain() {
+    let mut network = Network { has_firewalls: false, ..with_static_return_routes() };
+    network.run(SHOWN_MS, |_| false);
+    network.cluster.told(drain());
+
+    for (older_ms, moves) in [(2_500, true), (STEADY_MS, false)] {
+        let mut seen = network.seen(&network.cluster);
+        seen.node(1).forwarded_probes.relayed.iter_mut().for_each(|reply| reply.age_ms += older_ms);
+        assert_eq!(network.cluster.action_for(1, &seen).is_some(), moves, "{older_ms}");
+    }
+}
+
+#[test]
 fn after_a_drain_a_route_returns_to_its_replies_at_once() {
     proves("choose.rejoins-replies");
     let mut network = Network { is_untold: false, preferred: Some(2), ..with_static_return_routes() };
