@@ -3,7 +3,7 @@
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
 use crate::forwarded::{
-    Baseline, Loss, Measurement, OPEN_MAX, Outcome, Packets, ProbeKey, Reach, Role, Targets,
+    Baseline, INTERVAL_MS, Loss, Measurement, OPEN_MAX, Outcome, Packets, ProbeKey, Reach, Role, Targets,
 };
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
@@ -34,6 +34,8 @@ pub(super) struct Assessor<'a> {
     /// Those of the gateways that are heard.
     pub measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
     result_counts: BTreeMap<&'a PathId, usize>,
+    /// The age of each path's oldest result.
+    oldest_ms: BTreeMap<&'a PathId, u64>,
     /// What has ever passed, also through a path that is down now.
     pub baseline: Baseline,
 }
@@ -50,7 +52,7 @@ impl<'a> Assessor<'a> {
             return None;
         }
 
-        let mut measured: BTreeMap<&ProbeKey, _> = BTreeMap::new();
+        let mut measured: BTreeMap<&ProbeKey, &Measurement> = BTreeMap::new();
         for (node, facts) in
             evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh)
         {
@@ -63,13 +65,16 @@ impl<'a> Assessor<'a> {
         }
 
         let mut result_counts = BTreeMap::new();
-        for key in measured.keys().copied() {
+        let mut oldest_ms = BTreeMap::new();
+        for (key, result) in &measured {
             *result_counts.entry(&key.path).or_default() += 1;
+            let oldest = oldest_ms.entry(&key.path).or_default();
+            *oldest = result.age_ms.max(*oldest);
         }
 
         let targets = Targets::of(policy);
         let baseline = state.baseline.with_reported(policy, evidence);
-        Some(Self { state, policy, evidence, paths, targets, measured, result_counts, baseline })
+        Some(Self { state, policy, evidence, paths, targets, measured, result_counts, oldest_ms, baseline })
     }
 
     pub fn assess(&self) -> ByPath {
@@ -204,10 +209,14 @@ impl<'a> Assessor<'a> {
 
     /// A standby waits for no reply, so its result can be here before the reply is reported. That of the round before counts, too.
     pub fn is_relayed(&self, route: &Route, result: &Measurement) -> bool {
-        let round_ms =
-            if result.outcome.role == Role::InUse { 0 } else { self.first_results_ms(&result.key.path) };
+        let round_ms = if result.outcome.role == Role::InUse { 0 } else { self.round_ms(&result.key.path) };
         let mut relayed = route.paths.iter().filter_map(|path| self.relayed_ms(path, result));
         relayed.any(|age_ms| age_ms <= result.age_ms + round_ms)
+    }
+
+    /// The longest time between two attempts of a probe. Many probes take turns, and the oldest result shows how long that takes.
+    fn round_ms(&self, path: &PathId) -> u64 {
+        self.oldest_ms.get(path).copied().unwrap_or(0) + 2 * INTERVAL_MS
     }
 
     /// Whether a reply would have been seen on each path that could carry it.

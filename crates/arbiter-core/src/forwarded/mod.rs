@@ -20,6 +20,7 @@ pub use baseline::{Baseline, BaselineChanges};
 pub use facts::{Facts, Measured, Measurement, Outcome, ProbeKey, Relayed, Results, Role};
 pub(crate) use loss::loss_of;
 pub use packets::{Loss, Packet, Packets, Reach, Stage};
+pub(crate) use sender::INTERVAL_MS;
 pub(crate) use sender::OPEN_MAX;
 pub use sender::{Due, Sender, Sighting};
 pub use targets::{PROBES_MAX, Targets, Uncovered, far_end_probe, is_to_host_of, sources};

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The pause between two attempts of a probe. With the time of an attempt, a fault shows within 5 s.
-const INTERVAL_MS: u64 = 2_000;
+pub(crate) const INTERVAL_MS: u64 = 2_000;
 
 /// The attempts that a path has at a time. They send at most 200 kbit/s, which no line counts as load.
 pub(crate) const OPEN_MAX: usize = 4;

@@ -341,13 +341,18 @@ impl Move<'_, '_> {
             && self.candidates.iter().any(speaks_bgp)
     }
 
-    fn drain(&self) -> Waits {
+    /// Only an operator who names the path may part a route from its replies.
+    fn keeps_replies(&self) -> Waits {
         let Subject { plan, route, .. } = self.subject;
-        self.planned()?;
         unless(
             plan.groups.loses_replies(&route.id, self.here.judgement, self.to.judgement),
             Hold::RepliesLost,
-        )?;
+        )
+    }
+
+    fn drain(&self) -> Waits {
+        self.planned()?;
+        self.keeps_replies()?;
         match self.to.judgement.why_bad() {
             Some(why) if self.here.judgement.grade != Grade::Bad => Err(Hold::Degraded(why.clone())),
             _ => Ok(()),
@@ -418,6 +423,7 @@ impl Move<'_, '_> {
         self.may_fail_back()?;
         self.planned()?;
         self.recovery(self.wait_ms())?;
+        self.keeps_replies()?;
 
         let here = self.here.judgement;
         let is_flawless = here.verdict == Verdict::Up && here.grade != Grade::Bad && here.caveat.is_none();

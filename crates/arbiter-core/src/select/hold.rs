@@ -89,9 +89,7 @@ impl fmt::Display for Hold {
             Self::NotUp { verdict, reasons } => write!(f, "it is {verdict} ({})", reasons.join("; ")),
             Self::Undecided(why) | Self::Degraded(why) | Self::Flaw(why) => f.write_str(why),
             Self::SharedFault => f.write_str("it may have the same fault"),
-            Self::MayBeBlip => {
-                f.write_str("the fault may be a blip, which costs less than a move")
-            }
+            Self::MayBeBlip => f.write_str("the fault may be a blip, which costs less than a move"),
             Self::Fault(fault) => fault.fmt(f),
             Self::Pending => f.write_str("its probes have no result"),
             Self::NoBetter => f.write_str("it is not known to be better"),
@@ -108,10 +106,9 @@ impl fmt::Display for Hold {
             Self::Asymmetric => {
                 f.write_str("the site would reply through another path, and nothing shows that this works")
             }
-            Self::RepliesLost => f.write_str(
-                "the probes through the other path get no replies, and nothing signals the site. Take the tunnel in use out of service \
-                 at its router",
-            ),
+            Self::RepliesLost => {
+                f.write_str("the probes through the other path get no replies, and nothing signals the site")
+            }
             Self::NotClearlyBetter => f.write_str("its link is not clearly better"),
             Self::LoadMovesAlong => f.write_str(
                 "the link that the route has just left was only congested, and this one would be, too",

@@ -156,6 +156,16 @@ fn a_drain_waits_while_the_standby_is_measured_to_get_no_replies() {
 }
 
 #[test]
+fn no_route_fails_back_before_the_site_does() {
+    let mut network = after_a_cut(Network { preferred: Some(2), ..with_static_return_routes() });
+    assert_eq!(network.run(2 * STEADY_MS, |_| false), []);
+
+    network.preferred = Some(1);
+    network.run(2 * SHOWN_MS, |_| false);
+    assert_eq!([1, 2, 3].map(|route| network.cluster.path_of(route)), [1; 3].map(tunnel));
+}
+
+#[test]
 fn a_reply_that_is_still_on_its_way_holds_no_drain() {
     let mut network = Network { has_firewalls: false, ..with_static_return_routes() };
     network.run(SHOWN_MS, |_| false);
