@@ -24,7 +24,7 @@ const FAST_MS: u64 = 550;
 const FAST_TRIES: u32 = 3;
 
 /// Behind NAT, a fault of a tunnel must outlast this before it is worth the reset of all connections.
-const BLIP_BEHIND_NAT_MS: u64 = 3_000;
+pub const BLIP_BEHIND_NAT_MS: u64 = 3_000;
 
 /// Longer than any bound here. The process returns when the check is over.
 const PROCESS_DOWN: Duration = Duration::from_secs(60);

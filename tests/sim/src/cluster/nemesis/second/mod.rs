@@ -18,7 +18,7 @@ pub(super) mod trials;
 
 use super::until;
 use crate::cluster::installation::{MANY_ROUTES, probed_route, site_of};
-use crate::cluster::invariants::l2::explain;
+use crate::cluster::invariants::l2::{BLIP_BEHIND_NAT_MS, explain};
 use crate::cluster::invariants::shown::READ_WITHIN_MS;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::policy::GATEWAYS;
@@ -182,10 +182,11 @@ impl Scene {
         Some(())
     }
 
-    /// Without other faults, the traffic of this route must be back within this time, and the time that the routers need.
+    /// Without other faults, the traffic of this route must be back within this time, the time that the routers need, and the wait
+    /// behind NAT.
     async fn returns_within(&self, route: &Route, bound_ms: u64) {
-        let bound_ms =
-            bound_ms + self.sim.lines.as_ref().map_or(0, |lines| lines.routers_learn_ms(site_of(route)));
+        let routers_ms = self.sim.lines.as_ref().map_or(0, |lines| lines.routers_learn_ms(site_of(route)));
+        let bound_ms = bound_ms + routers_ms + if self.sim.masquerades() { BLIP_BEHIND_NAT_MS } else { 0 };
         let looks = u32::try_from(bound_ms / 50).unwrap_or(u32::MAX);
         if self.is_alone() && !until(looks, 50, || self.flows(route)).await {
             explain(&self.sim).await;
