@@ -129,7 +129,9 @@ pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
     scene.say(&format!("the router of node {node} announces a graceful shutdown to {}", route.id));
     scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::ShutsDown);
     wait(SITE_CHOOSES_MS).await;
-    scene.returns_within(&route, LAN_LOST_COSTS_MS + scene.sim.policy.timing.freeze_for_ms).await;
+    scene
+        .returns_within(&route, LAN_LOST_COSTS_MS + scene.blip_ms() + scene.sim.policy.timing.freeze_for_ms)
+        .await;
 
     scene.lasts().await;
     if scene.random.chance(300) {
@@ -150,7 +152,9 @@ pub async fn lan_lost(mut scene: Scene) -> Option<()> {
     let (route, node) = scene.route_with_bgp()?;
     scene.say(&format!("the router of node {node} loses the network of {}", route.id));
     scene.sim.truth.set_has_lan(node, site_of(&route), false);
-    scene.returns_within(&route, LAN_LOST_COSTS_MS + scene.sim.policy.timing.freeze_for_ms).await;
+    scene
+        .returns_within(&route, LAN_LOST_COSTS_MS + scene.blip_ms() + scene.sim.policy.timing.freeze_for_ms)
+        .await;
     scene.lasts().await;
     scene.sim.truth.set_has_lan(node, site_of(&route), true);
     Some(())

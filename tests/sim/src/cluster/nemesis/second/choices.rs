@@ -104,7 +104,10 @@ pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
             .is_some_and(|it| it.assignments.keys().any(|id| it.frozen_until(id, it.log_now()).is_some()));
         let waits_ms = if is_frozen { sim.policy.timing.frozen_leaves_after_ms() } else { 0 };
         scene
-            .returns_within(&route, waits_ms + FAILOVER_MS + PER_ROUTE_MS * sim.policy.routes.len() as u64)
+            .returns_within(
+                &route,
+                waits_ms + scene.blip_ms() + FAILOVER_MS + PER_ROUTE_MS * sim.policy.routes.len() as u64,
+            )
             .await;
     }
     scene.lasts().await;

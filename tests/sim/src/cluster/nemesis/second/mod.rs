@@ -182,11 +182,15 @@ impl Scene {
         Some(())
     }
 
-    /// Without other faults, the traffic of this route must be back within this time, the time that the routers need, and the wait
-    /// behind NAT.
+    /// Behind NAT, a route stays that long with a gateway that lives.
+    fn blip_ms(&self) -> u64 {
+        if self.sim.masquerades() { BLIP_BEHIND_NAT_MS } else { 0 }
+    }
+
+    /// Without other faults, the traffic of this route must be back within this time and the time that the routers need.
     async fn returns_within(&self, route: &Route, bound_ms: u64) {
         let routers_ms = self.sim.lines.as_ref().map_or(0, |lines| lines.routers_learn_ms(site_of(route)));
-        let bound_ms = bound_ms + routers_ms + if self.sim.masquerades() { BLIP_BEHIND_NAT_MS } else { 0 };
+        let bound_ms = bound_ms + routers_ms;
         let looks = u32::try_from(bound_ms / 50).unwrap_or(u32::MAX);
         if self.is_alone() && !until(looks, 50, || self.flows(route)).await {
             explain(&self.sim).await;

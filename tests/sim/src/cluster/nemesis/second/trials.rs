@@ -294,7 +294,9 @@ pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
     scene.sim.truth.set_dropping(node, true);
 
     if has_evidence && scene.can_be_rescued(&route, node) == Some(true) {
-        scene.returns_within(&route, RESCUED_WITHIN_MS + scene.other_costs_ms(&route)).await;
+        scene
+            .returns_within(&route, RESCUED_WITHIN_MS + scene.blip_ms() + scene.other_costs_ms(&route))
+            .await;
     } else if scene.is_alone() {
         // T1's bound begins only when the pings have shown the fault.
         wait(SHOWN_AFTER_MS).await;
