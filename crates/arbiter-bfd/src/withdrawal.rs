@@ -17,9 +17,10 @@ use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, RouteId};
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject};
 use arbiter_core::return_path::{self, Placement};
+use arbiter_core::select::{Signals, Standing};
 use arbiter_core::state::{ClusterState, Event};
 use arbiter_core::verdict::bgp::{self, BgpState, BgpStatus};
-use arbiter_core::verdict::{self, Freshness, Judgement, STARTS_WITHIN_MS, Viability};
+use arbiter_core::verdict::{self, Freshness, Judgement, STARTS_WITHIN_MS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,17 +42,6 @@ const BEHIND_EVERY: Duration = Duration::from_millis(10);
 /// Two probes through one line become `Up` within this time of each other.
 const RISE_TOGETHER_MS: u64 = 2_000;
 
-/// How well a path would carry the site's answers, the worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    /// Its gateway forwards nothing.
-    Dead,
-    /// It loses probes, for example the large ones.
-    Failing,
-    Drained,
-    Works,
-}
-
 /// What the node of a gateway knows.
 #[derive(Debug, Clone, Copy)]
 pub struct WithdrawalInputs<'a> {
@@ -68,6 +58,10 @@ impl<'a> WithdrawalInputs<'a> {
     /// Whether this node hears enough to know where the routes are.
     pub fn is_in_touch(&self) -> bool {
         verdict::is_in_touch(&self.state.policy, self.evidence)
+    }
+
+    const fn signals(&self) -> Signals<'a> {
+        Signals { state: self.state, paths: self.paths }
     }
 
     fn hears(&self, node: NodeId) -> bool {
@@ -133,7 +127,7 @@ impl<'a> WithdrawalInputs<'a> {
         let mut bgp = self.state.policy.paths.iter().filter_map(|path| self.bgp_session(&path.id));
         bgp.any(|session| session.state != BgpState::Established)
             || self.sessions().any(|(session, path)| {
-                self.own_rank(session, path).is_some()
+                self.own_standing(session, path).is_some()
                     || !return_path::successors(&path.id, &placement).is_empty()
             })
     }
@@ -170,14 +164,10 @@ impl<'a> WithdrawalInputs<'a> {
     fn follows_routes(&self, session: &Probe, path: &Path, placement: &Placement<'_>) -> bool {
         let policy = &self.state.policy;
         let successors = return_path::successors(&path.id, placement);
-        // The same doubt keeps a drained path from giving way, so only one of the two is withdrawn.
-        let is_in_doubt = self.doubts_any(std::slice::from_ref(&path.id));
-        // Nor does it give way to a path that is drained as well.
-        let is_drained = self.rank_while_up(path) == Some(Rank::Drained);
-        let least = if is_in_doubt || is_drained { Rank::Drained } else { Rank::Works };
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
-            let works = self.other_rank(other).is_some_and(|(rank, _)| rank >= least);
+            let works =
+                self.offer(other).is_some_and(|(standing, _)| self.signals().follows_to(&path.id, standing));
             works || self.is_only_undecided(other) && !self.sends_packets(path)
         });
 
@@ -189,11 +179,6 @@ impl<'a> WithdrawalInputs<'a> {
         return_path::can_tell(&self.state.policy, &path.id).is_ok()
             && !self.has_lost_hosts(session, path)
             && !planted(Bug::AnswersStayBehind)
-    }
-
-    fn doubts_any(&self, paths: &[PathId]) -> bool {
-        let mut judged = paths.iter().filter_map(|id| self.paths.get(id));
-        self.state.distrusts_any(paths) || judged.any(Judgement::is_in_doubt)
     }
 
     /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is unreachable may send them here on a detour.
@@ -212,7 +197,7 @@ impl<'a> WithdrawalInputs<'a> {
             .any(|(probe, fact)| probe.role == ProbeRole::Required && fact.state == Verdict::Down);
         let is_away = !self.hears(node) || heard_ms < STARTS_WITHIN_MS;
 
-        is_unknown && !has_failed && (is_away || self.other_rank(path).is_some())
+        is_unknown && !has_failed && (is_away || self.offer(path).is_some())
     }
 
     /// Whether an advisory probe has failed lately while the router answered. A withdrawal may have caused that, and no route would ever
@@ -272,19 +257,13 @@ impl<'a> WithdrawalInputs<'a> {
 
     /// Whether the path fails or is drained, and each of its routes has a better one.
     fn gives_way(&self, session: &Probe, path: &Path, is_withdrawn: bool) -> bool {
-        let Some((rank, for_ms)) = self.own_rank(session, path) else { return false };
-        let is_better = |id: &PathId| {
-            let other = self.state.policy.path(id).filter(|_| *id != path.id);
-            let other = other.filter(|other| is_withdrawn || !self.shares_fault(other, path));
-            let other = other.and_then(|other| self.other_rank(other));
-            other.is_some_and(|(other, age_ms)| other > rank && age_ms < for_ms)
-                || planted(Bug::WithdrawsRegardless)
-        };
-        let routes = self.state.policy.routes.iter().filter(|route| route.paths.contains(&path.id));
-        // Hundreds of routes share a few lists of paths.
-        let choices: BTreeSet<&[PathId]> = routes.map(|route| route.paths.as_slice()).collect();
-        let is_in_doubt = rank == Rank::Drained && choices.iter().any(|paths| self.doubts_any(paths));
-        !choices.is_empty() && !is_in_doubt && choices.iter().all(|paths| paths.iter().any(is_better))
+        let Some((standing, for_ms)) = self.own_standing(session, path) else { return false };
+        self.signals().gives_way(&path.id, standing, |id| {
+            let other =
+                self.state.policy.path(id).filter(|other| is_withdrawn || !self.shares_fault(other, path))?;
+            let (standing, age_ms) = self.offer(other)?;
+            (age_ms < for_ms).then_some(standing)
+        })
     }
 
     fn shares_fault(&self, other: &Path, failed: &Path) -> bool {
@@ -296,39 +275,34 @@ impl<'a> WithdrawalInputs<'a> {
     ///
     /// The answers to a probe of a host behind the router may need the route that is withdrawn. Such a probe would never be `Up` again. So
     /// it is no reason, and it must not be made to fail by a drain.
-    fn own_rank(&self, session: &Probe, path: &Path) -> Option<(Rank, u64)> {
-        if self.paths.get(&path.id)?.viability == Viability::Dead {
-            return Some((Rank::Dead, u64::MAX));
+    fn own_standing(&self, session: &Probe, path: &Path) -> Option<(Standing, u64)> {
+        if self.signals().standing(&path.id) == Standing::Dead {
+            return Some((Standing::Dead, u64::MAX));
         }
+
         let (of_router, of_hosts): (Vec<_>, Vec<_>) = (self.facts(path, self.me))
             .filter(|(probe, _)| probe.measures().is_some())
             .partition(|(probe, _)| probe.target == session.target);
-        let lost =
-            of_router.iter().filter(|(_, fact)| fact.state == Verdict::Down).map(|(_, fact)| fact.for_ms);
-        let planned = self.rank_while_up(path).filter(|rank| of_hosts.is_empty() && *rank == Rank::Drained);
-        lost.max().map(|for_ms| (Rank::Failing, for_ms)).or(planned.map(|rank| (rank, u64::MAX)))
+        let lost = of_router.iter().filter(|(_, fact)| fact.state == Verdict::Down);
+        if let Some(for_ms) = lost.map(|(_, fact)| fact.for_ms).max() {
+            return Some((Standing::Failing, for_ms));
+        }
+
+        let is_drained =
+            of_hosts.is_empty() && self.signals().standing_while_up(&path.id) == Standing::Drained;
+        is_drained.then_some((Standing::Drained, u64::MAX))
     }
 
-    fn rank_while_up(&self, path: &Path) -> Option<Rank> {
-        let is_drained = self.state.is_drained(path.gateway.as_ref()?);
-        Some(if is_drained { Rank::Drained } else { Rank::Works })
-    }
-
-    /// The rank of a path for which the router has a route, and the age of the report that says so.
-    fn other_rank(&self, path: &Path) -> Option<(Rank, u64)> {
-        let node = self.node_of(path)?;
+    /// The standing of a path for which the router has a route, and the age of the report that says so.
+    fn offer(&self, path: &Path) -> Option<(Standing, u64)> {
+        let node = self.node_of(path).filter(|node| self.hears(*node))?;
         let mut sessions =
             self.facts(path, node).filter(|(probe, _)| probe.kind == ProbeKind::Bfd).peekable();
-        let has_session = sessions.peek().is_some();
-        if !self.hears(node) || !sessions.all(|(_, fact)| fact.state == Verdict::Up) {
-            return None;
-        }
-        let rank = match self.paths.get(&path.id)?.viability {
-            Viability::Works => self.rank_while_up(path)?,
-            Viability::Failing | Viability::Unsure if has_session => Rank::Failing,
-            _ => return None,
-        };
-        Some((rank, self.evidence.nodes.get(&node)?.age_ms?))
+        let least = if sessions.peek().is_some() { Standing::Failing } else { Standing::Drained };
+
+        let standing = self.signals().standing(&path.id);
+        let has_route = standing >= least && sessions.all(|(_, fact)| fact.state == Verdict::Up);
+        has_route.then_some((standing, self.evidence.nodes.get(&node)?.age_ms?))
     }
 
     fn node_of(&self, path: &Path) -> Option<NodeId> {

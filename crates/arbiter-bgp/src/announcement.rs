@@ -9,10 +9,10 @@ use crate::status::OtherSessions;
 use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::Flows;
-use arbiter_core::ids::{NodeId, PathId, ProbeId};
-use arbiter_core::planted::{Bug, planted};
+use arbiter_core::ids::{NodeId, PathId, ProbeId, RouteId};
 use arbiter_core::policy::{Bgp, Probe, ProbeKind, Route, Subject};
 use arbiter_core::report::Report;
+use arbiter_core::select::Signals;
 use arbiter_core::state::ClusterState;
 use arbiter_core::verdict::bgp::{BgpState, BgpStatus};
 use arbiter_core::verdict::{self, BLIP_MS, Caveat, Freshness, Grade, Judgement, Viability};
@@ -131,9 +131,11 @@ impl<'a> AnnouncementInputs<'a> {
     }
 
     fn can_wait(&self, own: &PathId) -> bool {
-        let is_here = |route: &&Route| self.exit(route, 0).is_some_and(|exit| exit.path == own);
         self.paths.get(own).is_some_and(|judged| judged.caveat == Some(Caveat::Full))
-            && self.routes(own).filter(is_here).all(|route| route.paths.first() == Some(own))
+            && self
+                .routes(own)
+                .filter(|route| self.exits_at(route, own))
+                .all(|route| route.paths.first() == Some(own))
     }
 
     fn other_sessions(&self, own: &PathId) -> OtherSessions {
@@ -141,39 +143,27 @@ impl<'a> AnnouncementInputs<'a> {
         OtherSessions {
             up_ms: paths.iter().filter_map(|path| self.session_ms(path)).max(),
             none_is_better: paths.iter().all(|path| self.may_have_lost_site(path)),
-            has_refuge: self.has_refuge(own, &paths),
+            gains_by_failover: self.gains_by_failover(own, &paths),
         }
     }
 
-    /// `None` if that depends on a path that is not measured now.
-    fn has_refuge(&self, own: &PathId, others: &BTreeSet<&PathId>) -> Option<bool> {
-        let answers: Vec<Option<bool>> = others.iter().map(|other| self.is_refuge(own, other)).collect();
-        let has_one = answers.contains(&Some(true));
-        (has_one || !answers.contains(&None)).then_some(has_one)
-    }
+    /// Whether the routes should leave a router in graceful shutdown. `None` if that depends on a path that is not measured now.
+    fn gains_by_failover(&self, own: &PathId, others: &BTreeSet<&PathId>) -> Option<bool> {
+        let signals = Signals { state: self.state, paths: self.paths };
+        let is_here =
+            |route: &RouteId| self.state.policy.route(route).is_some_and(|route| self.exits_at(route, own));
 
-    /// Whether another path may get all routes of the own one. If it drops some, the others leave first. Those that it drops then return.
-    fn is_refuge(&self, own: &PathId, other: &PathId) -> Option<bool> {
-        if self.may_have_lost_site(other) {
-            return Some(false);
+        let mut answers = BTreeSet::new();
+        for other in others.iter().filter(|other| !self.may_have_lost_site(other)) {
+            let has_session = !self.session(other).is_some_and(BgpStatus::is_missing);
+            answers.insert(signals.gains_by_failover(own, other, is_here).map(|gains| gains && has_session));
         }
-        self.paths
-            .get(other)
-            .filter(|judged| judged.verdict == Verdict::Up && !judged.assessed.is_pending())?;
-
-        let is_here = |route: &&Route| self.exit(route, 0).is_some_and(|exit| exit.path == own);
-        let is_dropped = |route: &Route| self.drops(other, route);
-        let only_harms = self.routes(own).any(is_dropped) && self.routes(own).filter(is_here).all(is_dropped);
-        Some(!only_harms && !self.session(other).is_some_and(BgpStatus::is_missing))
+        let gains = answers.contains(&Some(true));
+        (gains || !answers.contains(&None)).then_some(gains)
     }
 
-    /// A loss of replies shows only while the route uses the path. After that, the log remembers it.
-    fn drops(&self, path: &PathId, route: &Route) -> bool {
-        let has_fault =
-            self.paths.get(path).is_some_and(|judged| judged.assessed.drops_traffic_of(&route.id));
-        let had_loss = self.state.assignments.get(&route.id).is_some_and(|it| it.losses.contains_key(path))
-            && self.state.policy.path(path).is_some_and(|path| self.state.is_distrusted(path));
-        (has_fault || had_loss) && !planted(Bug::DroppingGatewayOffered)
+    fn exits_at(&self, route: &'a Route, path: &PathId) -> bool {
+        self.exit(route, 0).is_some_and(|exit| exit.path == path)
     }
 
     /// Whether another gateway keeps its routes despite a graceful shutdown. Even a standby's announcement would attract their replies.

@@ -30,7 +30,7 @@ pub(crate) struct OtherSessions {
     /// Each of their tunnels is dead, or has had the site's networks withdrawn.
     pub none_is_better: bool,
     /// Whether one of them is better for the routes than a router in graceful shutdown. `None` while its gateway can't say.
-    pub has_refuge: Option<bool>,
+    pub gains_by_failover: Option<bool>,
 }
 
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub(crate) struct SessionWatch {
     networks: SiteNetworks,
     /// Since when this router has withdrawn them, and another tunnel is better.
     differs_since: Option<MonoMs>,
-    /// This router is in graceful shutdown, and its routes were last known to have no refuge.
+    /// This router is in graceful shutdown, and its routes were last known to gain nothing by a failover.
     keeps_routes: bool,
     /// The router's NOTIFICATION, until the next session. BIRD forgets it with the error of its next attempt.
     ended_by: Option<Failure>,
@@ -123,7 +123,7 @@ impl SessionWatch {
             self.networks == SiteNetworks::ShuttingDown && !planted(Bug::GracefulShutdownIgnored);
         let withdrew = self.networks == SiteNetworks::Withdrawn || shuts_down;
         self.status.trouble_since = withdrew.then(|| self.status.trouble_since.unwrap_or(now));
-        self.keeps_routes = shuts_down && others.has_refuge.map_or(self.keeps_routes, |has_one| !has_one);
+        self.keeps_routes = shuts_down && others.gains_by_failover.map_or(self.keeps_routes, |gains| !gains);
         let is_needed = others.none_is_better || self.keeps_routes;
         self.differs_since = (withdrew && !is_needed).then(|| self.differs_since.unwrap_or(now));
 

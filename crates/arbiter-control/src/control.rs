@@ -13,6 +13,7 @@ use arbiter_core::report::{Carries, Detour, ReportBatch};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{mpsc, oneshot};
@@ -37,9 +38,18 @@ pub(crate) enum Message {
     Detour(Detour),
     Follower,
     Traffic(BTreeMap<PathId, Carries>),
-    ForwardedProbes(forwarded::Results, oneshot::Sender<bool>),
+    ForwardedProbes(forwarded::Results, oneshot::Sender<OtherProbes>),
     Connections(Sample<MonoMs>),
     SharedPairs(oneshot::Sender<BTreeSet<Pair>>),
+}
+
+/// What the sender of forwarded probes needs to know of the other nodes.
+#[derive(Debug)]
+pub struct OtherProbes {
+    /// This node hears a majority.
+    pub is_in_touch: bool,
+    /// The sources whose probes lose packets on other gateways.
+    pub losing_sources: BTreeSet<Ipv4Addr>,
 }
 
 /// The handle of a running control loop.
@@ -146,11 +156,14 @@ impl Control {
         self.mailbox.try_send(Message::Traffic(traffic)).is_ok()
     }
 
-    /// Puts the results of the forwarded probes into this node's reports. Returns whether the node is in touch with a majority.
+    /// Puts the results of the forwarded probes into this node's reports.
     ///
     /// # Errors
     /// The control loop is busy, or has ended.
-    pub async fn report_forwarded_probes(&self, results: forwarded::Results) -> Result<bool, AskError> {
+    pub async fn report_forwarded_probes(
+        &self,
+        results: forwarded::Results,
+    ) -> Result<OtherProbes, AskError> {
         self.ask(|reply| Message::ForwardedProbes(results, reply)).await
     }
 

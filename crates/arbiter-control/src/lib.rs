@@ -37,7 +37,7 @@ mod validity;
 pub mod watchdog;
 
 pub use arbiter::{prepare, start};
-pub use control::Control;
+pub use control::{Control, OtherProbes};
 pub use counters::{BOUNDS_MS, Counters, Histogram, Stage};
 pub use observe::Settings;
 pub use ports::{Ports, clock, consensus, examiner, prober, provider, transport, upstream};

@@ -1,12 +1,11 @@
 //! What the next failure would do: first to the traffic, then to the ability to fail over.
 
 use crate::snapshot::Snapshot;
-use arbiter_core::assessment::Assessment;
-use arbiter_core::evidence::Verdict;
 use arbiter_core::flow::WayBack;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
+use arbiter_core::select::{Outlook, Signals};
 use arbiter_core::verdict::Viability;
 use arbiter_core::words::name_list;
 use std::collections::BTreeMap;
@@ -99,11 +98,8 @@ fn untested_standbys(snapshot: &Snapshot) -> impl Iterator<Item = String> {
 /// A path that is `Unknown`, or on which traffic has stopped, counts only for the routes that use it.
 fn may_carry(snapshot: &Snapshot, route: &RouteId, path: &PathId) -> bool {
     let is_used = snapshot.state.assignments.get(route).is_some_and(|assignment| assignment.path == *path);
-    let is_unknown = snapshot.plan.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Unknown);
-
-    (snapshot.plan.can_take(path) || is_used && is_unknown)
-        && snapshot.plan.assessment(route, path).and_then(Assessment::fault).is_none()
-        && (is_used || snapshot.state.black_hole(path).is_none())
+    let signals = Signals { state: &snapshot.state, paths: &snapshot.plan.paths };
+    signals.outlook(route, path) >= if is_used { Outlook::Unknown } else { Outlook::Pending }
 }
 
 /// The paths whose loss stops traffic: for some route, each is the last working one.

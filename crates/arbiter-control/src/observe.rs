@@ -27,6 +27,7 @@ use arbiter_core::state::{ClusterState, RULES_VERSION};
 use arbiter_core::time::MonoMs;
 use arbiter_core::verdict::STARTS_WITHIN_MS;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -303,6 +304,10 @@ impl Observed {
 
     pub fn shared_pairs(&self) -> BTreeSet<Pair> {
         self.reports_of_others().flat_map(|report| report.connections.answered_pairs()).collect()
+    }
+
+    pub fn losing_sources_of_others(&self) -> BTreeSet<Ipv4Addr> {
+        self.reports_of_others().flat_map(|report| report.forwarded_probes.losing_sources()).collect()
     }
 
     /// Only a trial needs the whole sample.

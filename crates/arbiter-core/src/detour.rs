@@ -11,7 +11,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Policy, ProbeKind, ProbeRole, Route, Subject};
 use crate::probe::ProbeStatus;
 use crate::report::Detours;
-use crate::select::Groups;
+use crate::select::{Groups, Signals};
 use crate::state::ClusterState;
 use crate::verdict::Judgement;
 use std::collections::{BTreeMap, BTreeSet};
@@ -170,13 +170,13 @@ impl DetourInputs<'_> {
     /// than a tunnel that fails. If others are no better, the present one stays, so that packets don't overtake each other.
     fn best_other(&self, route: &Route, present: Option<&GatewayId>) -> Option<(&GatewayId, bool)> {
         let policy = &self.state.policy;
+        let signals = Signals { state: self.state, paths: self.paths };
         let other = |path: &PathId| {
             let gateway = policy.path(path)?.gateway.as_ref().filter(|id| **id != self.gateway.id)?;
-            let is_in_doubt = self.paths.get(path).is_some_and(Judgement::is_in_doubt);
-            let path = self.paths.get(path).map_or(Verdict::Unknown, |judgement| judgement.verdict);
-            let way = [path, self.links.get(gateway).copied().unwrap_or_default()];
-            let is_good = way == [Verdict::Up; 2] && !is_in_doubt && !self.state.is_drained(gateway);
-            (!way.contains(&Verdict::Down)).then_some((gateway, is_good))
+            let link = self.links.get(gateway).copied().unwrap_or_default();
+            let is_down = link == Verdict::Down
+                || self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
+            (!is_down).then(|| (gateway, link == Verdict::Up && signals.takes_planned_work(path)))
         };
         let others = route.paths.iter().filter_map(other);
         others.min_by_key(|(gateway, is_good)| (!is_good, Some(*gateway) != present))

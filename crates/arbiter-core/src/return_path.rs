@@ -7,6 +7,10 @@
 //!
 //! By BGP, the gateways tell the routers the same for each subnet alone.
 
+mod site;
+
+pub(crate) use site::{Site, Sites};
+
 use crate::evidence::Evidence;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};

@@ -123,7 +123,8 @@ rules! {
     "choose.traffic-first":
         "Calls that bring traffic back come before all others."
     "choose.unknown-grace":
-        "A route on an `Unknown` path raises an alarm, and moves to an `Up` path only after `unknown_grace`."
+        "A route on an `Unknown` path raises an alarm, and moves to an `Up` path after `unknown_grace`, or as soon as the pings through its gateway \
+         are lost or the site replies through another path."
     "choose.frozen-leaves-for-a-steady-path":
         "A frozen route leaves the `Down` path of a living gateway only for one that has been `Up` for `freeze_window` divided by `freeze_moves`."
     "choose.adopts-at-start":
@@ -601,6 +602,8 @@ rules! {
         "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
     "forwarded.users-outrank":
         "A lost probe is no fault if a connection of its subnet has been opened through its gateway since, unless it is a large one."
+    "forwarded.dates":
+        "An outage that probes confirm late is dated to its beginning, and a move that brings no replies does not end it."
     "forwarded.baseline":
         "What a forwarded probe has reached on one path is expected on all, also after a restart, until the probe leaves the policy."
     "forwarded.undoes-unknown-grace":

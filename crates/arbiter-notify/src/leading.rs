@@ -12,6 +12,7 @@ use crate::outages::Outages;
 use crate::outbox::{AskedWaits, Outboxes};
 use crate::recorder::{self, Recorder};
 use crate::results::Results;
+use crate::unmeasured;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Command, Episode, Incident, IncidentRecord, Proposal, Stamp};
 use arbiter_core::flow::Traffic;
@@ -80,6 +81,8 @@ impl Leading {
         }
         self.record_problems(snapshot, now, &mut record);
         self.record_outage(snapshot, outages, now, &mut record);
+        record.interruptions = outages.interruptions.unrecorded(&snapshot.state);
+        record.unmeasured = unmeasured::news(snapshot);
         if record == IncidentRecord::default() {
             self.write_failed = false;
             return;

@@ -12,6 +12,7 @@ mod alone;
 pub mod channel;
 mod host;
 mod incidents;
+mod interruptions;
 mod leading;
 mod lost_majority;
 mod message;
@@ -25,6 +26,7 @@ mod recorder;
 mod recurrence;
 mod results;
 mod trial;
+mod unmeasured;
 
 pub use host::{Failure, Host};
 pub use leading::record_episodes;

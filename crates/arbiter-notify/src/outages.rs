@@ -1,5 +1,6 @@
 //! When stopped traffic is worth waking somebody, and when that is over. Every node keeps track, so that it can take over at any time.
 
+use crate::interruptions::Interruptions;
 use arbiter_core::availability::Period;
 use arbiter_core::command::Incident;
 use arbiter_core::flow::{Flow, Flows, Traffic};
@@ -33,6 +34,7 @@ pub(crate) struct Outages {
     came_back: BTreeMap<RouteId, UnixMs>,
     /// The newest times in which traffic has flowed between two stops.
     flowed: VecDeque<(Period, RouteId)>,
+    pub interruptions: Interruptions,
 }
 
 #[derive(Debug, Default)]
@@ -82,6 +84,9 @@ impl Outages {
             track.out_since.is_some() || !track.looks.is_empty() || !track.stops.is_empty()
         });
         self.flowed.drain(..self.flowed.len().saturating_sub(FLOWED_MAX));
+
+        let out = self.routes.iter().filter(|(_, track)| track.out_since.is_some()).map(|(route, _)| route);
+        self.interruptions.look(flows, &out.collect(), wall);
     }
 
     /// For a new record with these routes: when those have stopped that it adds, and those have come back that it drops.

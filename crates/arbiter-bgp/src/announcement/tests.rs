@@ -165,8 +165,8 @@ fn gateways_that_forward_nothing_keep_only_a_last_resort() {
     }
 }
 
-fn has_refuge(case: &Case) -> Option<bool> {
-    case.announcement(1).others.has_refuge
+fn gains_by_failover(case: &Case) -> Option<bool> {
+    case.announcement(1).others.gains_by_failover
 }
 
 #[test]
@@ -174,17 +174,17 @@ fn a_standby_is_no_refuge_if_it_drops_all_routes_that_would_come() {
     proves("bgp.dropping-standby");
     let mut remembered = Case::at_home();
     remembered.state.assignments.get_mut(&route(1)).unwrap().losses.insert(tunnel(2), Loss::Everything);
-    assert_eq!(has_refuge(&remembered), Some(true), "without a hold-down");
+    assert_eq!(gains_by_failover(&remembered), Some(true), "without a hold-down");
     remembered.state.hold_downs.insert(tunnel(2), HoldDown::new(Reason::BlackHole, 1, eni(2), LogMs(0)));
 
     let faulty = Case::at_home().with_fault(Source::HostAndUsers { host: [10, 10, 3, 10].into() });
-    assert_eq!([&remembered, &faulty].map(has_refuge), [Some(false); 2]);
-    assert_eq!(has_refuge(&faulty.clone().moved(2, 1)), Some(true), "a healthy route leaves first");
-    assert_eq!(has_refuge(&faulty.moved(1, 2)), Some(false), "the dropped one may return");
+    assert_eq!([&remembered, &faulty].map(gains_by_failover), [Some(false); 2]);
+    assert_eq!(gains_by_failover(&faulty.clone().moved(2, 1)), Some(true), "a healthy route leaves first");
+    assert_eq!(gains_by_failover(&faulty.moved(1, 2)), Some(false), "the dropped one may return");
 
-    assert_eq!(has_refuge(&Case::at_home().with_fault(Source::LinkPings)), Some(true));
+    assert_eq!(gains_by_failover(&Case::at_home().with_fault(Source::LinkPings)), Some(true));
     assert_eq!(
-        has_refuge(&Case::at_home().with("bgp", 2, Verdict::Unknown)),
+        gains_by_failover(&Case::at_home().with("bgp", 2, Verdict::Unknown)),
         Some(false),
         "without a session"
     );
@@ -195,7 +195,7 @@ fn a_standby_whose_node_is_silent_or_starts_gives_no_answer() {
     let mut silent = Case::at_home();
     silent.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(5_000);
     let starting = Case::at_home().with("ping", 2, Verdict::Unknown);
-    assert_eq!([&silent, &starting].map(has_refuge), [None; 2]);
+    assert_eq!([&silent, &starting].map(gains_by_failover), [None; 2]);
 }
 
 #[test]

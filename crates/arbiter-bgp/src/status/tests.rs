@@ -118,7 +118,7 @@ fn a_graceful_shutdown_counts_until_the_router_ends_it_also_across_its_restart()
 
 #[test]
 fn without_a_refuge_a_graceful_shutdown_does_not_count_but_a_withdrawal_does() {
-    let others = OtherSessions { has_refuge: Some(false), ..OtherSessions::default() };
+    let others = OtherSessions { gains_by_failover: Some(false), ..OtherSessions::default() };
     for (networks, expected) in [(ShuttingDown, Unknown), (Withdrawn, Down)] {
         let mut watch = SessionWatch::new(MonoMs(0));
         for (at_ms, networks) in [(0, Announced), (1_000, networks), (2_000, networks)] {
@@ -132,11 +132,11 @@ fn without_a_refuge_a_graceful_shutdown_does_not_count_but_a_withdrawal_does() {
 fn a_silent_standby_is_taken_at_its_last_word() {
     for (last_word, expected) in [(Some(false), Unknown), (Some(true), Down), (None, Down)] {
         let mut watch = SessionWatch::new(MonoMs(0));
-        for (at_ms, has_refuge) in [(0, last_word), (1_000, None), (2_000, None)] {
+        for (at_ms, gains_by_failover) in [(0, last_word), (1_000, None), (2_000, None)] {
             watch.look(
                 MonoMs(at_ms),
                 &up(ShuttingDown),
-                OtherSessions { has_refuge, ..OtherSessions::default() },
+                OtherSessions { gains_by_failover, ..OtherSessions::default() },
             );
         }
         assert_eq!(watch.status().state, expected, "{last_word:?}");

@@ -1,7 +1,7 @@
 //! How the loop answers requests: operators' commands, snapshots and examinations.
 
 use super::Arbiter;
-use crate::control::Message;
+use crate::control::{Message, OtherProbes};
 use crate::ports::consensus::ProposeError;
 use crate::preflight::{self, PreflightResult};
 use crate::snapshot::{Snapshot, alarm_for_denied, alarms_about_nodes, clocks_apart_ms};
@@ -70,7 +70,8 @@ impl Arbiter {
             Message::SharedPairs(reply) => answer(reply, self.observed.shared_pairs()),
             Message::ForwardedProbes(results, reply) => {
                 self.observed.forwarded_probes = results;
-                answer(reply, self.observed.is_in_touch(now));
+                let losing_sources = self.observed.losing_sources_of_others();
+                answer(reply, OtherProbes { is_in_touch: self.observed.is_in_touch(now), losing_sources });
             }
         }
     }

@@ -36,7 +36,11 @@ async fn dropped_connections_are_a_warning_and_move_no_route() {
         }),
         was_forwarded: true,
     };
-    assert!(world.control(ONE).report_connections(Sample { sees_all: true, records: vec![record] }));
+    assert!(world.control(ONE).report_connections(Sample {
+        sees_all: true,
+        records: vec![record],
+        masquerades_to: None
+    }));
     world.pass(30_000).await;
     assert_eq!(world.control(TWO).shared_pairs().await.unwrap(), [record.pair].into());
     assert_eq!(warned().await, ["tunnel-1"; 3]);

@@ -23,7 +23,7 @@ pub fn assess(
         replies::add(&mut all, probes);
     }
     link_pings::add(&mut all, state, evidence, paths);
-    route_probes::add(&mut all, state, evidence, paths, now);
+    route_probes::add(&mut all, state, evidence, paths, probes.as_ref(), now);
     connections::add(&mut all, state, evidence, paths, now);
     silent_site::add(&mut all, state, evidence, now);
     silent_node::add(&mut all, &state.policy, evidence, probes.as_ref());

@@ -1,6 +1,6 @@
 //! What the users' connection attempts say about each route on the path that it uses. A reply counts whichever gateway delivers it.
 
-use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS};
+use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, Silence};
 use crate::command::Cause;
 use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
 use crate::destination::Destination;
@@ -8,6 +8,7 @@ use crate::evidence::{Evidence, Verdict};
 use crate::ids::{NodeId, PathId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
+use crate::return_path::{Site, Sites};
 use crate::state::{Assignment, ClusterState, Trial};
 use crate::time::LogMs;
 use crate::verdict::route::SETTLES_MS;
@@ -30,16 +31,38 @@ pub(super) fn add(
     }
 
     let pairs = merge(&state.policy, evidence);
+    let sites = Sites::of(&state.policy, evidence);
     for (path, judged) in paths.iter().filter(|(_, judged)| judged.verdict == Verdict::Up) {
         let Some(node) = state.policy.node_of_path(path) else { continue };
         let routes = routes_on(state, path, now);
-        let settled_ms = routes.first().map_or(0, |newest| newest.arrived_ms).min(judged.for_ms);
+        let moved_ms = routes.first().map_or(0, |newest| newest.arrived_ms).min(judged.for_ms);
+        let may_follow = routes.first().is_some_and(|newest| may_site_follow(state, &sites, newest));
+        let losses_count_ms = moved_ms.saturating_sub(if may_follow { SETTLES_MS } else { 0 });
 
-        let assessor =
-            Assessor { state, evidence, paths, now, pairs: &pairs, path, node, routes, settled_ms };
+        let assessor = Assessor {
+            state,
+            evidence,
+            paths,
+            now,
+            pairs: &pairs,
+            path,
+            node,
+            routes,
+            moved_ms,
+            losses_count_ms,
+        };
         let assessed =
             assessor.routes.iter().map(|placed| (placed.route.id.clone(), assessor.of_route(placed)));
         all.entry(path.clone()).or_default().connections.extend(assessed);
+    }
+}
+
+/// Whether anything may still bring a route's replies after it. A site that nothing signals sees no reason to leave a tunnel that works.
+fn may_site_follow(state: &ClusterState, sites: &Sites<'_>, placed: &Placed<'_>) -> bool {
+    match state.assignments.get(&placed.route.id).and_then(|assignment| assignment.cause) {
+        Some(Cause::UnknownGrace) => sites.of_route(placed.route) == Site::FollowsRoute,
+        Some(cause) if cause.is_tried() => sites.of_route(placed.route) != Site::Untold,
+        _ => true,
     }
 }
 
@@ -172,7 +195,9 @@ struct Assessor<'a> {
     node: NodeId,
     routes: Vec<Placed<'a>>,
     /// For how long it has been `Up`, and no route has come.
-    settled_ms: u64,
+    moved_ms: u64,
+    /// The part of that time in which no site was about to follow.
+    losses_count_ms: u64,
 }
 
 impl Assessor<'_> {
@@ -182,6 +207,7 @@ impl Assessor<'_> {
             lack_return_traffic: self.lack_return_traffic(placed, &pairs),
             is_line_sound: self.paths.get(self.path).is_some_and(Judgement::is_sound),
             awaits_busy_pair: pairs.iter().any(|seen| self.is_awaited(placed, seen)),
+            silence: self.silence(placed, &pairs),
             ..Connections::default()
         };
 
@@ -205,6 +231,56 @@ impl Assessor<'_> {
         connections.silent.sort_by_key(|pair| pair.server);
         connections.silent.dedup_by_key(|pair| pair.server.ip());
         connections
+    }
+
+    fn silence(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> Option<Silence> {
+        let attempted = self.outbound_attempts(placed, pairs);
+        let replied_ms = attempted.iter().map(|(seen, _)| seen.answered_ms).min()?;
+
+        let mut failing = Vec::new();
+        for (seen, record) in attempted {
+            let Some(lost) = record.lost.filter(|lost| lost.last < RECENT_MS) else { continue };
+            let is_since_last_reply =
+                lost.previous.is_some_and(|age_ms| age_ms < replied_ms.min(placed.arrived_ms));
+            let failure = if self.has_dropped(seen, lost) && record.was_forwarded {
+                Some(Failure::Dropped(seen.pair))
+            } else {
+                self.sees_all_replies(placed.route).then_some(Failure::Unanswered(seen.pair))
+            };
+            failing.extend(failure.filter(|_| is_since_last_reply).map(|failure| (seen, lost, failure)));
+        }
+
+        let (_, newest, failure) = *failing.iter().min_by_key(|(_, lost, _)| lost.last)?;
+        let losses =
+            failing.iter().flat_map(|(seen, ..)| seen.records.values().filter_map(|record| record.lost));
+        let first_ms = losses.map(|lost| lost.first).max()?;
+        let mut servers: BTreeSet<IpAddr> = failing.iter().map(|(seen, ..)| seen.pair.server.ip()).collect();
+        servers
+            .retain(|server| !matches!(server, IpAddr::V4(host) if self.state.policy.is_probed_host(*host)));
+
+        let for_ms = first_ms.min(replied_ms);
+        (!servers.is_empty()).then_some(Silence { failure, servers, for_ms, age_ms: newest.last })
+    }
+
+    /// The route's pairs whose clients have last tried this gateway, since the route has come.
+    fn outbound_attempts<'p>(
+        &self,
+        placed: &Placed<'_>,
+        pairs: &[&'p Seen<'p>],
+    ) -> Vec<(&'p Seen<'p>, Record<u64>)> {
+        let attempted_here = |seen: &&'p Seen<'p>| {
+            let record = seen.records.get(&self.node)?;
+            let here_ms = record.attempted.filter(|age_ms| *age_ms < placed.arrived_ms)?;
+
+            // Without `subnets`, a pair that has been elsewhere since the arrival is another route's.
+            let own_ms = if placed.has_subnets { here_ms } else { placed.arrived_ms };
+            let mut elsewhere_ms = self.elsewhere(seen).filter_map(|record| record.attempted);
+            let has_left = elsewhere_ms.any(|age_ms| age_ms.saturating_add(RETRANSMITTED_MS) < own_ms);
+            (!has_left).then_some((*seen, **record))
+        };
+
+        let own = pairs.iter().filter(|seen| !seen.is_inbound && self.belongs_to(placed, seen));
+        own.filter_map(attempted_here).collect()
     }
 
     /// Without `subnets`, a route stands for those that have sent their packets through another gateway before.
@@ -232,7 +308,7 @@ impl Assessor<'_> {
         } else {
             record.lost.filter(|lost| seen.is_repeated(*lost)).map(|lost| lost.last)
         };
-        shown_ms.is_some_and(|age_ms| age_ms < RECENT_MS && self.is_settled(age_ms))
+        shown_ms.is_some_and(|age_ms| age_ms < RECENT_MS.min(self.losses_count_ms))
     }
 
     /// Probes pass a filter for one port, and a site may be slow to send its own SYNs through the new gateway.
@@ -262,7 +338,7 @@ impl Assessor<'_> {
         if self.has_dropped(seen, lost) && seen.records.values().any(|record| record.was_forwarded) {
             connections.dropped = Some(seen.pair);
         } else if !seen.is_inbound
-            && self.is_settled(lost.last)
+            && lost.last < self.losses_count_ms
             && self.sees_all_replies(placed.route)
             && !self.has_other_replies(seen, lost)
         {
@@ -287,13 +363,13 @@ impl Assessor<'_> {
     fn asymmetry(&self, placed: &Placed<'_>, seen: &Seen<'_>, lost: Lost<u64>) -> Option<Asymmetry> {
         let mut others = placed.route.paths.iter().filter(|path| *path != self.path);
         let path = others.find(|path| self.state.policy.node_of_path(path) == Some(seen.answered_at))?;
-        let for_ms = lost.first.min(self.settled_ms).saturating_sub(seen.answered_ms);
+        let for_ms = lost.first.min(self.moved_ms).saturating_sub(seen.answered_ms);
         (seen.answered_at != self.node && !seen.is_inbound).then(|| Asymmetry { path: path.clone(), for_ms })
     }
 
     /// Whether something of this age happened after the site had time to follow.
     const fn is_settled(&self, age_ms: u64) -> bool {
-        age_ms.saturating_add(SETTLES_MS) <= self.settled_ms
+        age_ms.saturating_add(SETTLES_MS) <= self.moved_ms
     }
 
     fn may_belong_to(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {

@@ -3,7 +3,8 @@
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
 use crate::forwarded::{
-    Baseline, INTERVAL_MS, Loss, Measurement, OPEN_MAX, Outcome, Packets, ProbeKey, Reach, Role, Targets,
+    Baseline, INTERVAL_MS, Loss, Measurement, OPEN_MAX, Outcome, Packets, ProbeKey, Reach, Relayed, Role,
+    Targets,
 };
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
@@ -82,7 +83,11 @@ impl<'a> Assessor<'a> {
         for (route, keys) in self.probed_routes() {
             for path in &route.paths {
                 if let Some(assessment) = self.of_route(route, path, keys) {
-                    all.entry(path.clone()).or_default().routes.insert(route.id.clone(), assessment);
+                    let assessed = all.entry(path.clone()).or_default();
+                    assessed.routes.insert(route.id.clone(), assessment);
+
+                    let changed_ms = self.results(keys, path).map(|result| result.changed_ms).min();
+                    assessed.changed_ms.extend(changed_ms.map(|ms| (route.id.clone(), ms)));
                 }
             }
         }
@@ -92,6 +97,11 @@ impl<'a> Assessor<'a> {
     /// Each with its probes on all its paths.
     pub fn probed_routes(&self) -> impl Iterator<Item = (&'a Route, &BTreeSet<ProbeKey>)> {
         self.targets.of_routes.iter().filter_map(|(id, keys)| Some((self.policy.route(id)?, keys)))
+    }
+
+    /// Those that these probes have on one path.
+    pub fn results(&self, keys: &BTreeSet<ProbeKey>, path: &PathId) -> impl Iterator<Item = &'a Measurement> {
+        keys.iter().filter(move |key| key.path == *path).filter_map(|key| self.measured.get(key).copied())
     }
 
     fn of_route(&self, route: &Route, path: &PathId, keys: &BTreeSet<ProbeKey>) -> Option<Assessment> {
@@ -146,13 +156,14 @@ impl<'a> Assessor<'a> {
         let is_host = self.policy.is_probed_host(key.target);
         let role = self.role(route, result);
         let is_in_use = role == Role::InUse;
-        let passes = |returns_through| {
-            let in_use_age_ms = is_in_use.then_some(result.age_ms);
-            Assessment::Passes(Proof { reaches_host: is_host, in_use_age_ms, returns_through })
-        };
+        let in_use_age_ms = is_in_use.then_some(result.age_ms);
+        let proof = Proof { reaches_host: is_host, in_use_age_ms, returns_through: None };
 
-        if let Some(other) = self.relaying_path(route, result).filter(|_| outcome.reach != Reach::ALL) {
-            return passes(Some(other.clone()));
+        if let Some((other, relayed)) =
+            self.relaying_path(route, result).filter(|_| outcome.reach != Reach::ALL)
+        {
+            let reaches_host = is_host && is_relayed_whole(relayed, result, best.delivered);
+            return Assessment::Passes(Proof { reaches_host, returns_through: Some(other.clone()), ..proof });
         }
 
         let expected = match role {
@@ -165,7 +176,10 @@ impl<'a> Assessor<'a> {
         let loss = outcome.reach.delivered.loss(expected & outcome.reach.forwarded);
         let comparison = loss.map_or(Comparison::Differs, |_| self.compare_paths(route, result));
         match loss {
-            None if !outcome.reach.delivered.is_empty() => passes(None),
+            None if !outcome.reach.delivered.is_empty() => {
+                let is_whole = is_in_use || outcome.reach.delivered.loss(best.delivered).is_none();
+                Assessment::Passes(Proof { reaches_host: is_host && is_whole, ..proof })
+            }
             _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if comparison == Comparison::Alike => silent(None),
             Some(_) if comparison == Comparison::Due && !is_host => Assessment::Unmeasured(Gap::Pending),
@@ -173,6 +187,9 @@ impl<'a> Assessor<'a> {
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
             Some(_) if self.returns_on_full_line(route, result) => {
                 Assessment::Unmeasured(Gap::NoReply { is_in_use })
+            }
+            Some(loss) if is_host && !self.passes_other_path(route, result) => {
+                fails(result, loss, Place::Site)
             }
             Some(loss) => fails(result, loss, Place::Beyond),
             None if is_host && is_in_use => silent(None),
@@ -200,18 +217,20 @@ impl<'a> Assessor<'a> {
     }
 
     /// The path whose gateway has delivered a reply since the last attempt began.
-    pub fn relaying_path<'r>(&self, route: &'r Route, result: &Measurement) -> Option<&'r PathId> {
-        route
-            .paths
-            .iter()
-            .find(|path| self.relayed_ms(path, result).is_some_and(|age_ms| age_ms <= result.age_ms))
+    pub fn relaying_path<'r>(
+        &self,
+        route: &'r Route,
+        result: &Measurement,
+    ) -> Option<(&'r PathId, &'a Relayed)> {
+        self.relays(route, result).find(|(_, relayed)| relayed.age_ms <= result.age_ms)
     }
 
     /// A standby waits for no reply, so its result can be here before the reply is reported. That of the round before counts, too.
-    pub fn is_relayed(&self, route: &Route, result: &Measurement) -> bool {
+    pub fn newest_relay(&self, route: &Route, result: &Measurement) -> Option<&'a Relayed> {
         let round_ms = if result.outcome.role == Role::InUse { 0 } else { self.round_ms(&result.key.path) };
-        let mut relayed = route.paths.iter().filter_map(|path| self.relayed_ms(path, result));
-        relayed.any(|age_ms| age_ms <= result.age_ms + round_ms)
+        let newest =
+            self.relays(route, result).map(|(_, relayed)| relayed).min_by_key(|relayed| relayed.age_ms);
+        newest.filter(|relayed| relayed.age_ms <= result.age_ms + round_ms)
     }
 
     /// The longest time between two attempts of a probe. Many probes take turns, and the oldest result shows how long that takes.
@@ -229,16 +248,22 @@ impl<'a> Assessor<'a> {
 
     /// Whether the last replies have come through another line, which is congested. An attempt allows only for the queue and the loss of its own.
     fn returns_on_full_line(&self, route: &Route, result: &Measurement) -> bool {
-        route.paths.iter().any(|path| {
+        self.relays(route, result).any(|(path, relayed)| {
             self.paths.get(path).is_some_and(|judged| judged.caveat == Some(Caveat::Full))
-                && self.relayed_ms(path, result).is_some_and(|age_ms| age_ms < result.for_ms)
+                && relayed.age_ms < result.for_ms
         })
     }
 
-    /// How long ago the gateway of a path last delivered a reply to this probe of another one.
-    fn relayed_ms(&self, path: &PathId, result: &Measurement) -> Option<u64> {
-        let relayed = &self.heard_gateway(path)?.forwarded_probes.relayed;
-        relayed.iter().find(|reply| reply.key == result.key).map(|reply| reply.age_ms)
+    /// The paths whose gateways have ever delivered a reply to this probe of another one.
+    fn relays<'r>(
+        &self,
+        route: &'r Route,
+        result: &Measurement,
+    ) -> impl Iterator<Item = (&'r PathId, &'a Relayed)> {
+        route.paths.iter().filter_map(|path| {
+            let all = &self.heard_gateway(path)?.forwarded_probes.relayed;
+            Some((path, all.iter().find(|relayed| relayed.key == result.key)?))
+        })
     }
 
     pub fn probes_to(&self, host: Ipv4Addr) -> impl Iterator<Item = &'a Measurement> {
@@ -259,6 +284,15 @@ impl<'a> Assessor<'a> {
         self.probes_to(result.key.target).any(|other| {
             let is_better = result.outcome.reach.delivered.loss(other.outcome.reach.delivered).is_some();
             is_better && (self.overlap(result, other) || planted(Bug::DeadHostMovesRoutes))
+        })
+    }
+
+    /// Whether the same probe gets more replies through another path.
+    fn passes_other_path(&self, route: &Route, lost: &Measurement) -> bool {
+        let keys = route.paths.iter().map(|path| ProbeKey { path: path.clone(), ..lost.key });
+        keys.filter_map(|key| self.measured.get(&key)).any(|other| {
+            lost.outcome.reach.delivered.loss(other.outcome.reach.delivered).is_some()
+                && self.overlap(lost, other)
         })
     }
 
@@ -292,6 +326,11 @@ impl<'a> Assessor<'a> {
             .get(&node)
             .filter(|_| freshness(self.policy, self.evidence, node) == Freshness::Fresh)
     }
+}
+
+/// Whether the two gateways together deliver what users need of the replies that a probe has ever had.
+pub(super) fn is_relayed_whole(relayed: &Relayed, result: &Measurement, best: Packets) -> bool {
+    (relayed.missing.complement() | result.outcome.reach.delivered).loss(best).is_none()
 }
 
 /// A node is heard some time before it watches for replies. Its own results show since when it has.

@@ -26,6 +26,6 @@ mod whole_path;
 pub use assess::assess;
 pub(crate) use result::FIRST_RESULTS_MS;
 pub use result::{
-    Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Replies, Source,
-    Suspicion,
+    Answered, Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Replies,
+    Silence, Source, Suspicion,
 };

@@ -1,8 +1,8 @@
 //! Which way the site's replies to a subnet take. The forwarded probes show that on every path, because they have the subnet's addresses.
 
-use super::forwarded_probes::Assessor;
-use super::result::{ByPath, Replies};
-use crate::forwarded::ProbeKey;
+use super::forwarded_probes::{Assessor, is_relayed_whole};
+use super::result::{Answered, ByPath, Replies};
+use crate::forwarded::{Measurement, Packets, ProbeKey, TICK_MS};
 use crate::ids::PathId;
 use crate::policy::Route;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,24 +12,24 @@ use std::net::Ipv4Addr;
 /// with the same paths stand in.
 pub(super) fn add(all: &mut ByPath, probes: &Assessor<'_>) {
     let mut unmeasured = Vec::new();
-    let mut of_siblings: BTreeMap<(&[PathId], &PathId), Replies> = BTreeMap::new();
+    let mut of_siblings: BTreeMap<(&[PathId], &PathId), Answered> = BTreeMap::new();
 
     for (route, keys) in probes.probed_routes() {
         for path in route.paths.iter().filter(|path| probes.up_ms(path).is_some()) {
-            let Some(replies) = of_route(probes, route, path, keys) else {
+            let Some(answered) = of_route(probes, route, path, keys) else {
                 unmeasured.push((route, path));
                 continue;
             };
 
-            let worst = of_siblings.entry((&route.paths, path)).or_insert(replies);
-            *worst = replies.min(*worst);
-            all.entry(path.clone()).or_default().replies.insert(route.id.clone(), replies);
+            let worst = of_siblings.entry((&route.paths, path)).or_insert(answered);
+            *worst = answered.and(*worst);
+            all.entry(path.clone()).or_default().answered.insert(route.id.clone(), answered);
         }
     }
 
     for (route, path) in unmeasured {
-        if let Some(replies) = of_siblings.get(&(route.paths.as_slice(), path)) {
-            all.entry(path.clone()).or_default().replies.insert(route.id.clone(), *replies);
+        if let Some(answered) = of_siblings.get(&(route.paths.as_slice(), path)) {
+            all.entry(path.clone()).or_default().answered.insert(route.id.clone(), *answered);
         }
     }
 }
@@ -40,25 +40,39 @@ fn of_route(
     route: &Route,
     path: &PathId,
     keys: &BTreeSet<ProbeKey>,
-) -> Option<Replies> {
-    let is_to_host = |key: &ProbeKey| probes.policy.is_probed_host(key.target);
-    let has_host = keys.iter().any(is_to_host);
+) -> Option<Answered> {
+    // An older result may be from before the path has failed.
+    let up_ms = probes.up_ms(path)? + TICK_MS;
+    let has_host = keys.iter().any(|key| probes.policy.is_probed_host(key.target));
+    let decides = |result: &&Measurement| probes.policy.is_probed_host(result.key.target) == has_host;
 
-    let mut subnets: BTreeMap<Ipv4Addr, Replies> = BTreeMap::new();
-    for key in keys.iter().filter(|key| key.path == *path && is_to_host(key) == has_host) {
-        let Some(result) = probes.measured.get(key) else { continue };
-        let delivered = result.outcome.reach.delivered;
-        let is_complete =
-            !delivered.is_empty() && delivered.loss(probes.best_on_any_path(key, keys).delivered).is_none();
-
-        let replies = match (is_complete, has_host) {
-            (true, true) => Replies::OfHost,
-            (true, false) => Replies::OfRouter,
-            (false, true) if probes.is_relayed(route, result) => Replies::Relayed,
-            (false, _) => Replies::Missing,
-        };
-        let best = subnets.entry(key.source).or_insert(replies);
-        *best = replies.max(*best);
+    let mut subnets: BTreeMap<Ipv4Addr, Answered> = BTreeMap::new();
+    for result in probes.results(keys, path).filter(|result| result.age_ms <= up_ms).filter(decides) {
+        let answered = of_probe(probes, route, result, probes.best_on_any_path(&result.key, keys).delivered);
+        let best = subnets.entry(result.key.source).or_insert(answered);
+        if answered.replies > best.replies {
+            *best = answered;
+        }
     }
-    subnets.into_values().min()
+    subnets.into_values().reduce(Answered::and)
+}
+
+fn of_probe(probes: &Assessor<'_>, route: &Route, result: &Measurement, best: Packets) -> Answered {
+    let delivered = result.outcome.reach.delivered;
+    let is_whole = !delivered.is_empty() && delivered.loss(best).is_none();
+    let is_host = probes.policy.is_probed_host(result.key.target);
+    let missing = Answered { replies: Replies::Missing, age_ms: result.age_ms, for_ms: result.for_ms };
+
+    match probes.newest_relay(route, result) {
+        _ if is_whole && is_host => Answered { replies: Replies::OfHost, ..missing },
+        _ if is_whole => Answered { replies: Replies::OfRouter, ..missing },
+        _ if !is_host => missing,
+        Some(relayed) if is_relayed_whole(relayed, result, best) => Answered {
+            replies: Replies::Relayed,
+            age_ms: relayed.age_ms.saturating_add(relayed.lag_ms),
+            ..missing
+        },
+        None if delivered.is_empty() => missing,
+        _ => Answered { replies: Replies::Partial, ..missing },
+    }
 }

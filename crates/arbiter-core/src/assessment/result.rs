@@ -5,7 +5,7 @@ use crate::forwarded::Loss;
 use crate::ids::{PathId, ProbeId, RouteId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// So many servers don't fall silent together by chance.
 const SILENT_SERVERS: usize = 3;
@@ -52,6 +52,8 @@ pub enum Gap {
 /// Where packets are lost, the least certain first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
+    /// Behind the router, which replies, and only for one subnet. The host may just have banned the source of the probes.
+    Site,
     /// In the tunnel or at the site, in either direction.
     Beyond,
     /// In the gateway, towards the VPC.
@@ -120,7 +122,9 @@ impl fmt::Display for Fault {
             Place::Inbound => {
                 write!(f, "the gateway of {path} drops the replies to {probes} from {source} to {target}")
             }
-            Place::Beyond => write!(f, "{probes} from {source} to {target} enter {path}, and get no reply"),
+            Place::Beyond | Place::Site => {
+                write!(f, "{probes} from {source} to {target} enter {path}, and get no reply")
+            }
         }
     }
 }
@@ -163,14 +167,40 @@ impl Assessment {
 /// How the site answers the probes from a route's subnets through one path, the least first. A route need not use that path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Replies {
-    /// Some packet that has been answered before is not.
     Missing,
+    /// A host answers some packets, and not all that it has answered before.
+    Partial,
     /// The probes end at the router, and that sends its replies through this path.
     OfRouter,
     /// A host's replies return through another path, so no firewall drops them.
     Relayed,
     /// A host's replies return through this path.
     OfHost,
+}
+
+/// The replies to a route's probes through one path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Answered {
+    pub replies: Replies,
+    /// That of the oldest result.
+    pub age_ms: u64,
+    /// For how long all results have been so, at least.
+    pub for_ms: u64,
+}
+
+impl Answered {
+    /// Whether these replies and that fault have each been measured since the other has begun. So no change at the site explains both.
+    pub fn differs_from(self, fault: &Fault) -> bool {
+        self.replies >= Replies::OfRouter && self.age_ms < fault.for_ms && fault.age_ms < self.for_ms
+    }
+
+    pub(super) fn and(self, other: Self) -> Self {
+        Self {
+            replies: self.replies.min(other.replies),
+            age_ms: self.age_ms.max(other.age_ms),
+            for_ms: self.for_ms.min(other.for_ms),
+        }
+    }
 }
 
 impl Replies {
@@ -213,6 +243,20 @@ pub struct Connections {
     /// It does not lose packets by itself, as a full or a bad one does.
     pub is_line_sound: bool,
     pub asymmetry: Option<Asymmetry>,
+    pub silence: Option<Silence>,
+}
+
+/// The clients of a route keep trying servers that have replied before, and no server replies any more.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Silence {
+    /// The newest loss.
+    pub failure: Failure,
+    /// Without the probed hosts, whose silence the probes have shown already.
+    pub servers: BTreeSet<IpAddr>,
+    /// Since the first attempt after the last reply.
+    pub for_ms: u64,
+    /// Since the last attempt.
+    pub age_ms: u64,
 }
 
 /// The replies return through another path.
@@ -257,14 +301,16 @@ pub struct Assessments {
     pub suspicions: BTreeMap<RouteId, Suspicion>,
     /// The routes whose own probe is still lost, and was no better on another path.
     pub lost_anyway: BTreeSet<RouteId>,
-    /// The routes whose own probe has a host that the forwarded probes have lost on other paths, too.
+    /// The routes whose own probe has a host that the forwarded probes have lost on other paths, too, or have yet to ask.
     pub host_is_silent: BTreeSet<RouteId>,
     /// If it has routes with a probe of their own: whether all these have had answers within the last seconds.
     pub carries: Option<bool>,
     /// Its node is silent, and the site still sends the return traffic of these routes through it.
     pub keeps_return_traffic: BTreeSet<RouteId>,
     /// Only for a path that is `Up`, and only for the routes that are probed.
-    pub replies: BTreeMap<RouteId, Replies>,
+    pub answered: BTreeMap<RouteId, Answered>,
+    /// For the same routes: how long ago the result of one of their probes has last changed, most likely.
+    pub changed_ms: BTreeMap<RouteId, u64>,
 }
 
 impl Assessments {
@@ -276,8 +322,13 @@ impl Assessments {
         host_is_silent: BTreeSet::new(),
         carries: None,
         keeps_return_traffic: BTreeSet::new(),
-        replies: BTreeMap::new(),
+        answered: BTreeMap::new(),
+        changed_ms: BTreeMap::new(),
     };
+
+    pub fn replies(&self, route: &RouteId) -> Option<Replies> {
+        self.answered.get(route).map(|answered| answered.replies)
+    }
 
     /// The worst fault of any route.
     pub fn fault(&self) -> Option<&Fault> {
@@ -290,6 +341,15 @@ impl Assessments {
             .get(route)
             .and_then(Assessment::fault)
             .is_some_and(|fault| fault.source != Source::LinkPings)
+    }
+
+    /// The silence that a route's users meet, if it concerns too many servers of this path to be theirs, and the link's own losses can't
+    /// explain it.
+    pub fn wide_silence(&self, route: &RouteId) -> Option<&Silence> {
+        let own = self.connections.get(route)?;
+        let silences = self.connections.values().filter_map(|connections| connections.silence.as_ref());
+        let servers: BTreeSet<&IpAddr> = silences.flat_map(|silence| &silence.servers).collect();
+        own.silence.as_ref().filter(|_| own.is_line_sound && servers.len() >= SILENT_SERVERS)
     }
 
     pub fn loses_link_pings(&self) -> bool {

@@ -1,8 +1,10 @@
 //! A route whose own probe is lost on a path that is `Up` suspects that path. So does an address, if all probes of its routes are lost.
 
+use super::forwarded_probes;
 use super::result::{Assessment, ByPath, Gap, Suspicion};
 use super::silent_site::uses_other_path;
 use crate::evidence::{Evidence, ProbeFact, Verdict};
+use crate::forwarded::Measurement;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Probe, Route};
@@ -12,12 +14,14 @@ use crate::time::LogMs;
 use crate::verdict::Judgement;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better, probed};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 pub(super) fn add(
     all: &mut ByPath,
     state: &ClusterState,
     evidence: &Evidence,
     paths: &BTreeMap<PathId, Judgement>,
+    forwarded: Option<&forwarded_probes::Assessor<'_>>,
     now: LogMs,
 ) {
     if planted(Bug::NeverRescued) {
@@ -36,6 +40,9 @@ pub(super) fn add(
             assessed.host_is_silent.insert(probed.route.id.clone());
             continue;
         }
+        if forwarded.is_some_and(|forwarded| awaits_second_opinion(forwarded, probed)) {
+            assessed.host_is_silent.insert(probed.route.id.clone());
+        }
 
         *assessed.carries.get_or_insert(true) &=
             probed.fact.state == Verdict::Up || !assessor.has_lasted(probed.assignment, probed.fact);
@@ -45,6 +52,19 @@ pub(super) fn add(
     }
     assessor.add_own_suspicions(all);
     assessor.add_neighbours(all);
+}
+
+/// Whether a route's probe has just lost a host that the forwarded probes ask, too. They show within seconds whether it lives.
+fn awaits_second_opinion(forwarded: &forwarded_probes::Assessor<'_>, probed: &Probed<'_>) -> bool {
+    let (Probed { probe, fact, .. }, IpAddr::V4(host)) = (probed, probed.probe.target) else { return false };
+    let is_reply_since_loss =
+        |result: &Measurement| result.age_ms < fact.for_ms && !result.outcome.reach.delivered.is_empty();
+
+    fact.state == Verdict::Down
+        && fact.for_ms < SITE_FOLLOWS_MS
+        && probe.other_targets.is_empty()
+        && forwarded.probes_to(host).next().is_some()
+        && !forwarded.probes_to(host).any(is_reply_since_loss)
 }
 
 /// An address has the best result of the probes of its routes.

@@ -1,10 +1,10 @@
 //! A fault that several subnets meet is one of the whole path, until a subnet shows otherwise.
 //!
 //! A gateway sends only a few probes at a time, and those that fail take longest. With many subnets, the last one would wait ten seconds
-//! for a result of its own.
+//! for a result of its own. A gateway treats all routes to a destination alike. A site does so only with those that have the same home.
 
 use super::forwarded_probes::Assessor;
-use super::result::{Assessment, Assessments, ByPath, Fault, Source};
+use super::result::{Assessment, Assessments, ByPath, Fault, Place, Source};
 use crate::forwarded::ProbeKey;
 use crate::ids::PathId;
 use crate::policy::Route;
@@ -16,22 +16,39 @@ type Probed<'a> = (&'a Route, &'a BTreeSet<ProbeKey>);
 pub(super) fn add(all: &mut ByPath, probes: &Assessor<'_>) {
     for (path, assessed) in all.iter_mut().filter(|(_, assessed)| assessed.fault().is_some()) {
         let mut by_destination: BTreeMap<&str, Vec<Probed<'_>>> = BTreeMap::new();
+        let mut by_home: BTreeMap<(&str, &[PathId]), Vec<Probed<'_>>> = BTreeMap::new();
         for (route, keys) in probes.probed_routes().filter(|(route, _)| route.paths.contains(path)) {
             by_destination.entry(route.destination()).or_default().push((route, keys));
+            by_home.entry((route.destination(), &route.paths)).or_default().push((route, keys));
         }
 
         for routes in by_destination.values() {
-            spread(assessed, probes, path, routes);
+            spread(assessed, probes, path, routes, Place::Inbound);
+        }
+        for routes in by_home.values() {
+            spread(assessed, probes, path, routes, Place::Site);
         }
     }
 }
 
-/// Gives a common fault to the routes whose results are older than it.
-fn spread(assessed: &mut Assessments, probes: &Assessor<'_>, path: &PathId, routes: &[Probed<'_>]) {
+/// Gives a common fault to the routes whose results are older than it. Those beyond the `farthest` place don't count.
+fn spread(
+    assessed: &mut Assessments,
+    probes: &Assessor<'_>,
+    path: &PathId,
+    routes: &[Probed<'_>],
+    farthest: Place,
+) {
     let fault_of = |route: &Route| assessed.routes.get(&route.id).and_then(Assessment::fault);
-    let Some(fault) = common_fault(routes.iter().filter_map(|(route, _)| fault_of(route)).collect()) else {
+    let faults =
+        routes.iter().filter_map(|(route, _)| fault_of(route)).filter(|fault| fault.place >= farthest);
+    let Some(fault) = common_fault(faults.collect()) else {
         return;
     };
+
+    let failing: Vec<&Route> =
+        routes.iter().map(|(route, _)| *route).filter(|route| fault_of(route).is_some()).collect();
+    let changed_ms = failing.iter().filter_map(|route| assessed.changed_ms.get(&route.id).copied()).max();
 
     let mut outdated = Vec::new();
     for (route, keys) in routes.iter().filter(|(route, _)| fault_of(route).is_none()) {
@@ -44,7 +61,19 @@ fn spread(assessed: &mut Assessments, probes: &Assessor<'_>, path: &PathId, rout
             return;
         }
     }
-    assessed.routes.extend(outdated.into_iter().map(|route| (route, Assessment::Fails(fault.clone()))));
+
+    for route in failing {
+        if let Some(Assessment::Fails(own)) = assessed.routes.get_mut(&route.id) {
+            own.place = own.place.max(Place::Beyond);
+        }
+    }
+    for route in outdated {
+        assessed.changed_ms.extend(changed_ms.map(|ms| (route.clone(), ms)));
+        assessed.routes.insert(
+            route,
+            Assessment::Fails(Fault { place: fault.place.max(Place::Beyond), ..fault.clone() }),
+        );
+    }
 }
 
 /// The oldest of the worst faults, if the probes of more than one subnet have it.

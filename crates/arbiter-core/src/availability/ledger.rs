@@ -46,6 +46,29 @@ pub(super) struct Series {
 }
 
 impl Series {
+    /// Makes `open` have exactly these routes, and takes the records of those that it no longer has.
+    fn set_open(
+        &mut self,
+        open: &mut Vec<Disruption>,
+        routes: &BTreeSet<RouteId>,
+        changed: impl Fn(&RouteId) -> UnixMs,
+        cause: &str,
+    ) {
+        let mut new = routes.clone();
+
+        for record in open.iter_mut() {
+            for (at, back) in by_time(&record.routes - routes, &changed) {
+                self.push(Disruption::new(Period { to: at, ..record.period }, back, &record.cause));
+            }
+            record.routes.retain(|route| new.remove(route));
+        }
+        open.retain(|record| !record.routes.is_empty());
+
+        for (at, began) in by_time(new, &changed) {
+            open.push(Disruption::new(Period { from: at, to: at }, began, cause));
+        }
+    }
+
     fn push(&mut self, record: Disruption) {
         self.records.push_back(record);
 
@@ -67,6 +90,9 @@ pub(super) struct Records {
     pub failovers: Series,
     /// The times in which some routes were not measured. Those without routes had no leader, and count for all.
     pub gaps: Series,
+    /// Those that go on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub open_gaps: Vec<Disruption>,
     /// When each route came that is newer than the ledger.
     pub added: BTreeMap<RouteId, UnixMs>,
 }
@@ -117,19 +143,17 @@ impl Ledger {
         cause: &str,
     ) {
         let Records { open, outages, .. } = self.records();
-        let mut new = routes.clone();
+        outages.set_open(open, routes, changed, cause);
+    }
 
-        for outage in open.iter_mut() {
-            for (at, back) in by_time(&outage.routes - routes, &changed) {
-                outages.push(Disruption::new(Period { to: at, ..outage.period }, back, &outage.cause));
-            }
-            outage.routes.retain(|route| new.remove(route));
-        }
-        open.retain(|outage| !outage.routes.is_empty());
+    /// The same for the routes that are unmeasured now.
+    pub fn set_unmeasured(&mut self, routes: &BTreeSet<RouteId>, changed: impl Fn(&RouteId) -> UnixMs) {
+        let Records { open_gaps, gaps, .. } = self.records();
+        gaps.set_open(open_gaps, routes, changed, "");
+    }
 
-        for (at, stopped) in by_time(new, &changed) {
-            open.push(Disruption::new(Period { from: at, to: at }, stopped, cause));
-        }
+    pub fn unmeasured(&self) -> BTreeSet<&RouteId> {
+        self.records.open_gaps.iter().flat_map(|gap| &gap.routes).collect()
     }
 
     /// A line that comes and goes is told as one outage. This takes a time in which it has worked out of the outages that are over.
@@ -151,6 +175,14 @@ impl Ledger {
                 outages.push(Disruption::new(period, routes, &cause));
             }
         }
+    }
+
+    /// Whether a recorded outage of this route overlaps a period.
+    pub fn has_outage(&self, route: &RouteId, period: Period) -> bool {
+        let mut open = self.records.open.iter().filter(|outage| outage.period.from < period.to);
+        let mut past =
+            self.records.outages.records.iter().filter(|outage| outage.period.within(period).is_some());
+        open.any(|outage| outage.routes.contains(route)) || past.any(|outage| outage.routes.contains(route))
     }
 
     pub fn has_open_outage(&self) -> bool {
@@ -199,7 +231,9 @@ impl Ledger {
         }
 
         let past = records.outages.records.iter_mut().chain(&mut records.failovers.records);
-        for record in past.chain(&mut records.gaps.records).chain(&mut records.open) {
+        for record in
+            past.chain(&mut records.gaps.records).chain(&mut records.open).chain(&mut records.open_gaps)
+        {
             let renamed = record.routes.iter().map(|name| new_names.get(name).copied().unwrap_or(name));
             record.routes = renamed.cloned().collect();
         }

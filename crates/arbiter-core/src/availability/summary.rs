@@ -77,7 +77,10 @@ impl Ledger {
     fn gaps_of(&self, route: &RouteId, now: UnixMs) -> Vec<Period> {
         let recorded = self.records.gaps.records.iter();
         let own = recorded.filter(|gap| gap.routes.is_empty() || gap.routes.contains(route));
-        own.map(|gap| gap.period).chain(self.gap_until(now)).collect()
+        let open = self.records.open_gaps.iter().filter(|gap| gap.routes.contains(route));
+
+        let open = open.map(|gap| Period { to: now, ..gap.period });
+        own.map(|gap| gap.period).chain(open).chain(self.gap_until(now)).collect()
     }
 
     /// The outages within a period. Those of the same routes that overlap are one: several nodes have seen it.

@@ -79,6 +79,10 @@ impl<'a> Observed<'a> {
         self.measurements(path).any(|result| !result.outcome.reach.delivered.is_empty())
     }
 
+    pub fn misses_all_replies(&self, path: &PathId) -> bool {
+        self.measurements(path).any(|result| result.outcome.reach.delivered.is_empty())
+    }
+
     /// Whether no packet of some probe has had one.
     pub fn lacks_all_replies(&self, route: &Route, path: &PathId) -> bool {
         self.measurements_for(route, path).into_iter().any(|result| result.outcome.reach.delivered.is_empty())

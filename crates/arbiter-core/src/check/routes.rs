@@ -231,7 +231,9 @@ impl<'a> Case<'a> {
             }
             Cause::Failover => self.leaves(|from| self.failover(from)),
             Cause::UnknownGrace => self.leaves(|from| {
-                let grace_ms = self.observed.policy.timing.unknown_grace_ms;
+                let is_refuted = self.observed.drops_requests(self.route, &from.id)
+                    || self.observed.delivers_replies(&self.to.id);
+                let grace_ms = if is_refuted { 0 } else { self.observed.policy.timing.unknown_grace_ms };
                 let unknown = self.observed.path_is_unknown(from, grace_ms);
                 require(unknown, || format!("path {} has not been Unknown for {grace_ms} ms", from.id))?;
                 self.can_take()
@@ -239,7 +241,7 @@ impl<'a> Case<'a> {
             Cause::TakenBack => self.taken_back(),
             Cause::Rescue => self.rescue(),
             Cause::BadLine => self.bad_line().and_then(|()| self.may_try_again()),
-            Cause::Failback if self.rejoins_replies() => self.failback(RETURNS_TO_ANSWERS_MS),
+            Cause::Failback if self.rejoins_replies() => self.failback(0),
             Cause::Failback => {
                 let longest_ms = if self.has_answers_there() { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
                 self.failback(longest_ms).and_then(|()| self.may_try_again())

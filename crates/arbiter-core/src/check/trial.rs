@@ -75,9 +75,11 @@ impl<'a> Observed<'a> {
             || self.misses_attempts(&assigned.path, assigned.since)
     }
 
-    /// Whether forwarded probes get their replies through `other`, or the users get none where they are.
+    /// Whether forwarded probes get their replies through `other`, or they or the users get none where they are.
     pub fn replies_take(&self, other: &PathId, assigned: &Assignment) -> bool {
-        self.delivers_replies(other) || self.users_lack_replies(assigned)
+        self.delivers_replies(other)
+            || self.misses_all_replies(&assigned.path)
+            || self.users_lack_replies(assigned)
     }
 
     /// Whether the open trial of this assignment has failed, and came from `back`.

@@ -1,6 +1,6 @@
 //! What the leader records about problems. No decision reads it.
 
-use crate::availability::Period;
+use crate::availability::{Disruption, Period};
 use crate::health::{Code, Severity};
 use crate::ids::{LogIndex, RouteId};
 use crate::policy::Receiver;
@@ -105,4 +105,10 @@ pub struct IncidentRecord {
     /// When the traffic of each route has stopped that joins the outage, or has come back that leaves it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub changed_wall_ms: BTreeMap<RouteId, UnixMs>,
+    /// Outages that were over when they had been confirmed, so that no receiver has heard of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interruptions: Vec<Disruption>,
+    /// All routes that are unmeasured now, each with the time since when it is. `None` if they are the recorded ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unmeasured: Option<BTreeMap<RouteId, UnixMs>>,
 }

@@ -89,7 +89,7 @@ pub enum Cause {
     Initial,
     /// Its path is `Down`.
     Failover,
-    /// Its path has been `Unknown` for longer than `unknown_grace`.
+    /// Its path has been `Unknown` for longer than `unknown_grace`, or is seen to lose its traffic meanwhile.
     UnknownGrace,
     /// A better path has been `Up` for long enough.
     Failback,

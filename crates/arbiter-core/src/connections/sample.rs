@@ -6,7 +6,7 @@ use crate::time::MonoMs;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// A client repeats its SYN after this time (RFC 6298). So an attempt without a reply counts as lost then.
 pub const RETRANSMITTED_MS: u64 = 1_000;
@@ -88,11 +88,19 @@ pub struct Sample<T> {
     /// The gateway would have recorded each reply to a pair that another one reports.
     pub sees_all: bool,
     pub records: Vec<Record<T>>,
+    /// A server whose SYNs leave the gateway with another source address. The evidence has this beside the sample.
+    #[serde(skip)]
+    pub masquerades_to: Option<Ipv4Addr>,
 }
 
 impl Record<MonoMs> {
     pub(super) fn last_seen(&self) -> MonoMs {
         self.attempted.max(self.answered).unwrap_or_default()
+    }
+
+    /// Whether its client still tries this gateway in vain. The first three pauses of TCP are shorter.
+    fn keeps_failing(&self, now: MonoMs) -> bool {
+        self.lost.is_some_and(|lost| now.since_ms(lost.last) < 5 * RETRANSMITTED_MS)
     }
 
     /// Whether attempts lack their replies here, or replies their attempts. The other gateways can tell why.
@@ -125,6 +133,7 @@ impl Sample<MonoMs> {
         Sample {
             sees_all: self.sees_all,
             records: self.records.iter().map(|record| record.ages_at(now)).collect(),
+            masquerades_to: None,
         }
     }
 
@@ -143,7 +152,9 @@ impl Sample<MonoMs> {
     #[must_use]
     pub fn summary(&self, policy: &Policy, mut asked: BTreeSet<Pair>, now: MonoMs) -> Self {
         let mut recent: Vec<_> = self.recent(now).collect();
-        recent.sort_by_key(|record| Reverse((record.lost.is_some(), record.is_one_sided())));
+        recent.sort_by_key(|record| {
+            Reverse((record.keeps_failing(now), record.lost.is_some(), record.is_one_sided()))
+        });
 
         // The questions about one destination and direction must not crowd out those about another.
         let mut reported: BTreeMap<_, BTreeSet<IpAddr>> = BTreeMap::new();
@@ -164,7 +175,11 @@ impl Sample<MonoMs> {
         asked.extend(self.newest_of_each_subnet(policy, recent_loss));
 
         let records = self.records.iter().filter(|record| asked.contains(&record.pair));
-        Self { sees_all: self.sees_all, records: records.copied().collect() }
+        Self {
+            sees_all: self.sees_all,
+            records: records.copied().collect(),
+            masquerades_to: self.masquerades_to,
+        }
     }
 
     /// One pair for each direction.
@@ -212,7 +227,7 @@ impl Sample<u64> {
         };
         let lost = newest(|record| Some(record.lost?.last));
         let one_way = newest(Record::answered_one_way);
-        Self { sees_all: false, records: lost.into_iter().chain(one_way).copied().collect() }
+        Self { records: lost.into_iter().chain(one_way).copied().collect(), ..Self::default() }
     }
 }
 

@@ -177,3 +177,15 @@ fn nor_does_one_subnet_crowd_out_another_that_uses_the_same_server() {
         assert_eq!(Vec::from_iter(summary.answered_pairs()), pairs, "{rounds:?}");
     }
 }
+
+#[test]
+fn a_syn_that_leaves_with_another_source_shows_masquerading() {
+    let mut tracker = Tracker::default();
+    attempt(&mut tracker, pair(1, 1), CONNECTS, 0);
+
+    for (source, masquerades_to) in [(pair(9, 1), Some([10, 10, 0, 1].into())), (pair(1, 1), None)] {
+        attempt(&mut tracker, pair(1, 1), &[Step::Entered], 1_000);
+        attempt(&mut tracker, source, &[Step::Forwarded], 1_000);
+        assert_eq!(tracker.sample().masquerades_to, masquerades_to);
+    }
+}

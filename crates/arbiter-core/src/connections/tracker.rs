@@ -5,6 +5,7 @@ use crate::destination::Destination;
 use crate::policy::Policy;
 use crate::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The pairs that a gateway selects itself: one for each subnet of a large VPC.
@@ -70,6 +71,8 @@ pub struct Tracker {
     policy: Arc<Policy>,
     /// When segments were last missed.
     overflowed: Option<MonoMs>,
+    /// The newest pair whose SYN has left with another source address.
+    masqueraded: Option<Pair>,
 }
 
 impl Tracker {
@@ -124,6 +127,10 @@ impl Tracker {
         Sample {
             sees_all: self.overflowed.is_none(),
             records: self.entries.values().map(|entry| entry.record).collect(),
+            masquerades_to: self.masqueraded.and_then(|pair| match pair.server.ip() {
+                IpAddr::V4(server) => Some(server),
+                IpAddr::V6(_) => None,
+            }),
         }
     }
 
@@ -165,6 +172,12 @@ impl Tracker {
             if let Some(pending) = pending.as_mut().filter(|pending| pending.sequence == segment.sequence) {
                 pending.seen = LastSeen::SynLeaving;
                 record.was_forwarded = true;
+
+                if segment.pair.client != record.pair.client && !record.pair.is_inbound(&self.policy) {
+                    self.masqueraded = Some(record.pair);
+                } else {
+                    self.masqueraded.take_if(|pair| *pair == record.pair);
+                }
             }
         }
     }

@@ -6,7 +6,9 @@
 //!  the assessment of that path ────────► its state, and its words (`way`) ─┴─► probes of routes (`whole_way`) ─► since when (`Watch`)
 //! ```
 
+mod dates;
 mod place;
+mod round_trip;
 mod say;
 #[cfg(test)]
 mod tests;

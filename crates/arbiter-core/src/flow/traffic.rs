@@ -57,8 +57,10 @@ pub struct Traffic {
     pub is_partial: bool,
     /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
     pub is_blind: bool,
-    /// The first results of its probes are due. They will also tell what it does now.
-    pub is_pending: bool,
+    /// If probes or users of this very route show its flow: the age of their newest result. They also show when the flow has begun.
+    pub measured_ms: Option<u64>,
+    /// For how long the probes that the policy has for it have shown neither that it flows, nor that it has stopped.
+    pub unmeasured_ms: Option<u64>,
     pub way_back: WayBack,
     /// The other path through which its connections are answered.
     pub returns_through: Option<PathId>,

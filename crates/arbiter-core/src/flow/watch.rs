@@ -1,10 +1,12 @@
 //! Decides what the traffic of each route does, and remembers since when.
 
+use super::dates::{Dates, Look};
 use super::place::{Calls, Place};
 use super::way::Ways;
 use super::whole_way::WholeWays;
 use super::{Flow, FlowInputs, Flows, Traffic};
 use crate::evidence::Verdict;
+use crate::forwarded::Targets;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route, Target};
@@ -12,7 +14,7 @@ use crate::route_table::say_missing;
 use crate::state::Assignment;
 use crate::time::{HumanMs, MonoMs};
 use crate::verdict::Judgement;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What one process remembers between two looks. Log time is of no use here: it stands still on a follower.
@@ -20,6 +22,8 @@ use std::sync::Arc;
 pub struct Watch {
     /// The policy of the last look, which has given the routes their names.
     policy: Arc<Policy>,
+    /// Its routes that a probe follows to a host.
+    probed: BTreeSet<RouteId>,
     routes: BTreeMap<RouteId, Watched>,
     /// Since when each path is known to be `Down`.
     down: BTreeMap<PathId, MonoMs>,
@@ -28,11 +32,7 @@ pub struct Watch {
 #[derive(Debug)]
 struct Watched {
     calls: Calls,
-    flow: Flow,
-    /// When this process first saw that flow, and how long it had lasted by then.
-    since: (MonoMs, u64),
-    /// The last look at which no results were pending. A change of the flow is dated no earlier.
-    settled: MonoMs,
+    dates: Dates,
     /// The path on which its traffic has stopped, with the target that this had then.
     stopped_on: Option<(PathId, Target)>,
 }
@@ -81,15 +81,12 @@ impl Watch {
             if planted(if traffic.flow.passes() { Bug::FlowsUnsaid } else { Bug::StopsUnsaid }) {
                 traffic.flow = Flow::Unknown;
             }
-            let since = match &before {
-                Some(before) if before.flow == traffic.flow => before.since,
-                Some(before) => (now, traffic.for_ms.min(now.since_ms(before.settled))),
-                None => (now, traffic.for_ms),
-            };
-            traffic.for_ms = now.since_ms(since.0).saturating_add(since.1);
+            let is_unmeasured = self.probed.contains(&route.id)
+                && (traffic.flow == Flow::Unknown || traffic.flow.passes() && !traffic.is_measured(route));
+            let mut dates = before.map_or_else(|| Dates::first(&traffic, now), |before| before.dates);
+            dates.follow(&mut traffic, is_unmeasured, Look { now, route: &route.id, paths: inputs.paths });
 
-            let settled = before.filter(|_| traffic.is_pending).map_or(now, |before| before.settled);
-            let watched = Watched { calls, flow: traffic.flow, since, settled, stopped_on };
+            let watched = Watched { calls, dates, stopped_on };
             self.routes.insert(route.id.clone(), watched);
             flows.insert(route.id.clone(), traffic);
         }
@@ -103,6 +100,11 @@ impl Watch {
         if Arc::ptr_eq(&old, policy) {
             return routes;
         }
+
+        let targets = Targets::of(policy);
+        let ids = policy.routes.iter().map(|route| &route.id);
+        self.probed = ids.filter(|id| targets.covers(policy, id)).cloned().collect();
+
         let name = |id: &RouteId| Some(policy.route_by_key(&old.route(id)?.key())?.id.clone());
         routes.into_iter().filter_map(|(id, watched)| Some((name(&id)?, watched))).collect()
     }

@@ -1,15 +1,13 @@
 //! Turns the assessment of a path into the state of a route's traffic, and into words.
 
+use super::round_trip::RoundTrip;
 use super::{Flow, FlowInputs, Traffic, WayBack};
 use crate::assessment::directions::{Detour, Directions, NotForwarding, Outbound, ReturnRisk};
-use crate::assessment::{Assessment, Gap, Source};
 use crate::bgp_exchange::RouterSignal;
-use crate::forwarded::Loss;
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Path, Route, Target};
 use crate::verdict::{Caveat, Judgement, Viability};
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
 pub(super) struct Ways<'a> {
     paths: &'a BTreeMap<PathId, Judgement>,
@@ -33,28 +31,29 @@ impl<'a> Ways<'a> {
         let traffic = Traffic { for_ms: judged.for_ms, ..self.of_outbound(outbound, id, judged) };
         let traffic = match outbound {
             Outbound::LacksAddress(_) => Traffic { for_ms: 0, ..traffic },
-            // The host alone may be dead, and the servers alone may be.
-            Outbound::ConnectionsFail(failure) if let Some((host, for_ms)) = silent_host(judged, route) => {
-                let evidence = format!("{host} no longer answers its forwarded probes, and {failure}");
-                Traffic { for_ms, ..Traffic::new(Flow::Stopped, evidence) }
-            }
-            _ if judged.viability == Viability::Works => self.with_return_traffic(traffic, route, id),
+            _ if judged.viability == Viability::Works => self.with_return_traffic(traffic, route, id, judged),
             _ => traffic,
         };
         Traffic { path: Some(id.clone()), ..traffic }
     }
 
     /// The worst finding counts.
-    fn with_return_traffic(&self, outbound: Traffic, route: &'a Route, path: &PathId) -> Traffic {
+    fn with_return_traffic(
+        &self,
+        outbound: Traffic,
+        route: &'a Route,
+        path: &PathId,
+        judged: &Judgement,
+    ) -> Traffic {
         let risk = self.directions.return_risk(route, path);
-        let round_trip = self.directions.round_trip(route, path);
+        let round_trip = RoundTrip::of(&judged.assessed, &route.id);
 
         let returning = risk.map(|risk| Traffic { for_ms: outbound.for_ms, ..of_return_risk(risk, path) });
-        let findings = returning.into_iter().chain(round_trip.and_then(of_round_trip));
+        let findings = round_trip.finding().into_iter().chain(returning);
         let worst = findings.fold(outbound, |worst, next| if next.flow < worst.flow { next } else { worst });
+        let worst = round_trip.dated(worst);
 
-        let is_checked = round_trip.is_some_and(Assessment::reaches_host);
-        let way_back = if is_checked { WayBack::Checked } else { WayBack::Unchecked };
+        let way_back = if round_trip.reaches_host() { WayBack::Checked } else { WayBack::Unchecked };
         let returns_through = match risk {
             Some(ReturnRisk::Asymmetric(other)) if worst.flow.passes() => Some(other.clone()),
             _ => None,
@@ -85,7 +84,10 @@ impl<'a> Ways<'a> {
                 let flow = if others_pass { Flow::Impaired } else { Flow::Unknown };
                 (flow, format!("{id} is Up, but probe {probe} is Down"))
             }
-            Outbound::ConnectionsFail(failure) => (Flow::Impaired, format!("{id} is Up, but {failure}")),
+            Outbound::ConnectionsFail { failure, others_pass } => {
+                let flow = if others_pass { Flow::Impaired } else { Flow::Unknown };
+                (flow, format!("{id} is Up, but {failure}"))
+            }
             Outbound::FullLine => (Flow::Impaired, Caveat::Full.say(id)),
             Outbound::BadLine(why) => (Flow::Impaired, why.to_owned()),
             Outbound::Passes => (Flow::Flows, format!("{id} is Up")),
@@ -98,14 +100,6 @@ impl<'a> Ways<'a> {
         both.sort();
         let said: Vec<String> = both.iter().filter_map(|id| Some(self.paths.get(*id)?.say(id))).collect();
         format!("no path works. {}", said.join(". And "))
-    }
-}
-
-/// The probed host that has ceased to answer, and since when.
-fn silent_host(judged: &Judgement, route: &Route) -> Option<(Ipv4Addr, u64)> {
-    match *judged.assessed.routes.get(&route.id)? {
-        Assessment::Unmeasured(Gap::HostSilent { host, for_ms }) => Some((host, for_ms?)),
-        _ => None,
     }
 }
 
@@ -131,7 +125,7 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
         )),
         ReturnRisk::NotYetMeasured => {
             let evidence = format!("{used} has just come up, and its forwarded probes have had no reply yet");
-            Traffic { is_pending: true, ..Traffic::blind(evidence) }
+            Traffic::blind(evidence)
         }
         ReturnRisk::NoBfdSession(dead) => unknown(format!(
             "no BFD session with the site is up, so replies may return through {dead}, which is Down"
@@ -166,28 +160,4 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
             impaired(format!("replies may return through {other}, and a stateful firewall would drop them"))
         }
     }
-}
-
-/// `None` if the forwarded probes raise no doubt.
-fn of_round_trip(assessment: &Assessment) -> Option<Traffic> {
-    let evidence = match assessment {
-        Assessment::Fails(fault) if fault.source == Source::LinkPings => fault.to_string(),
-        Assessment::Fails(fault) => {
-            let stopped = Traffic::new(Flow::Stopped, fault.to_string());
-            return Some(Traffic {
-                for_ms: fault.for_ms,
-                is_partial: fault.loss != Loss::Everything,
-                ..stopped
-            });
-        }
-        Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }) => {
-            format!("{host} no longer answers its forwarded probes")
-        }
-        Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) => {
-            let evidence = "its forwarded probes get no reply, unless through a gateway that can't report it";
-            return Some(Traffic::blind(evidence.to_owned()));
-        }
-        Assessment::Passes(_) | Assessment::Unmeasured(_) => return None,
-    };
-    Some(Traffic::new(Flow::Unknown, evidence))
 }

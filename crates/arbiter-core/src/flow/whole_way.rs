@@ -61,7 +61,7 @@ impl<'a> WholeWays<'a> {
             evidence: format!("{}; probe {id} {says}", traffic.evidence),
             is_partial: false,
             is_blind: traffic.is_blind && flow == Flow::Unknown,
-            is_pending: traffic.is_pending && flow == Flow::Unknown,
+            measured_ms: if flow == traffic.flow { traffic.measured_ms } else { Some(0) },
             way_back: if is_broken { WayBack::Broken } else { checked },
             ..traffic
         }

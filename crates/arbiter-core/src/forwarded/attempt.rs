@@ -59,6 +59,10 @@ impl Attempt {
         self.reach.note(stage, packet);
     }
 
+    pub const fn was_repeated(&self) -> bool {
+        self.tries > 1
+    }
+
     /// `own`: the gateway's own probe of the same tunnel.
     pub fn step(&mut self, now: MonoMs, expected: Reach, own: &ProbeStatus) -> Step {
         let round_trip_ms = own.last_rtt_us.unwrap_or(0) / 1_000;

@@ -37,7 +37,10 @@ impl Baseline {
         for (node, facts) in &evidence.nodes {
             let measured = facts.forwarded_probes.measured.iter();
             for result in measured.filter(|result| policy.node_of_path(&result.key.path) == Some(*node)) {
-                all.set(&result.key, all.of(&result.key) | result.outcome.best);
+                let known = all.of(&result.key);
+                if known | result.outcome.best != known {
+                    all.set(&result.key, known | result.outcome.best);
+                }
             }
         }
         all

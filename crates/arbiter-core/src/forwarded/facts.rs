@@ -45,14 +45,26 @@ pub struct Measured {
     pub since: MonoMs,
     /// The beginning of the last one.
     pub checked: MonoMs,
+    /// When the reach has most likely changed, between two attempts. Only outputs go by this estimate.
+    pub changed: MonoMs,
+}
+
+/// The replies to a probe of another gateway that this one has delivered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Relay {
+    pub key: ProbeKey,
+    pub last: MonoMs,
+    /// The packets that have stayed away, although others keep coming.
+    pub missing: Packets,
+    /// Each of the others has come within this time before the last one.
+    pub lag_ms: u64,
 }
 
 /// The part of a report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Results {
     pub measured: Vec<Measured>,
-    /// When this gateway last delivered a reply to a probe of another one.
-    pub relayed: Vec<(ProbeKey, MonoMs)>,
+    pub relayed: Vec<Relay>,
     /// Why some probes can't be sent, for people.
     pub problem: Option<String>,
 }
@@ -70,6 +82,14 @@ impl Results {
             || self.measured.iter().zip(&other.measured).any(is_news)
     }
 
+    /// The sources of the probes that have lost packets on the path in use.
+    pub fn losing_sources(&self) -> impl Iterator<Item = Ipv4Addr> {
+        let in_use = self.measured.iter().filter(|result| result.outcome.role == Role::InUse);
+        let losing =
+            in_use.filter(|result| result.outcome.reach.delivered.loss(result.outcome.expected).is_some());
+        losing.map(|result| result.key.source)
+    }
+
     /// `now` is a reading of the sender's clock.
     pub fn facts_at(&self, now: MonoMs) -> Facts {
         let measured = self.measured.iter().map(|measured| Measurement {
@@ -77,9 +97,14 @@ impl Results {
             outcome: measured.outcome,
             for_ms: now.since_ms(measured.since),
             age_ms: now.since_ms(measured.checked),
+            changed_ms: now.since_ms(measured.changed),
         });
-        let relayed =
-            self.relayed.iter().map(|(key, at)| Relayed { key: key.clone(), age_ms: now.since_ms(*at) });
+        let relayed = self.relayed.iter().map(|relay| Relayed {
+            key: relay.key.clone(),
+            age_ms: now.since_ms(relay.last),
+            missing: relay.missing,
+            lag_ms: relay.lag_ms,
+        });
 
         Facts { measured: measured.collect(), relayed: relayed.collect(), problem: self.problem.clone() }
     }
@@ -92,12 +117,22 @@ pub struct Measurement {
     pub outcome: Outcome,
     pub for_ms: u64,
     pub age_ms: u64,
+    /// No rule of `apply` reads this, so the log does not have it.
+    #[serde(skip)]
+    pub changed_ms: u64,
 }
 
+/// [`Relay`], as evidence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relayed {
     pub key: ProbeKey,
     pub age_ms: u64,
+    /// No rule of `apply` reads this, so the log does not have it.
+    #[serde(skip)]
+    pub missing: Packets,
+    /// Nor does the log have this.
+    #[serde(skip)]
+    pub lag_ms: u64,
 }
 
 /// [`Results`], as evidence.
@@ -118,7 +153,12 @@ impl Facts {
     /// Keeps what the log stores about these paths.
     pub(crate) fn restrict(&mut self, keeps: impl Fn(&PathId) -> bool) {
         self.measured.retain(|measurement| keeps(&measurement.key.path));
+        self.measured.iter_mut().for_each(|measurement| measurement.changed_ms = 0);
         self.relayed.retain(|relayed| keeps(&relayed.key.path));
+        for relayed in &mut self.relayed {
+            relayed.missing = Packets::NONE;
+            relayed.lag_ms = 0;
+        }
         self.problem = None;
     }
 }

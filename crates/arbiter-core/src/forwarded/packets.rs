@@ -46,7 +46,7 @@ impl Packets {
         Packet::ALL.into_iter().filter(move |packet| self.has(*packet))
     }
 
-    pub(super) const fn complement(self) -> Self {
+    pub(crate) const fn complement(self) -> Self {
         Self(Self::ALL.0 & !self.0)
     }
 

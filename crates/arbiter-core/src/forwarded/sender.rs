@@ -1,21 +1,23 @@
 //! Decides when a gateway sends which forwarded probe, and turns the sightings into results. It judges nothing.
 
-use super::attempt::{Attempt, Step};
-use super::facts::{Measured, Outcome, ProbeKey, Results, Role};
-use super::packets::{Packet, Packets, Reach, Stage};
+use super::attempt::Step;
+use super::facts::{ProbeKey, Results};
+use super::packets::{Packet, Packets, Stage};
+use super::relaying::Relaying;
+use super::running::{Change, Running, Stake};
 use super::targets::{Targets, far_end_probe};
 use crate::evidence::Verdict;
 use crate::ids::{NodeId, PathId, ProbeId, RouteId};
 use crate::policy::{Policy, Subject};
 use crate::probe::ProbeStatus;
+use crate::return_path;
 use crate::state::ClusterState;
 use crate::time::{LogMs, MonoMs};
 use crate::verdict::route::SETTLES_MS;
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
-
-/// The pause between two attempts of a probe. With the time of an attempt, a fault shows within 5 s.
-pub(crate) const INTERVAL_MS: u64 = 2_000;
 
 /// The attempts that a path has at a time. They send at most 200 kbit/s, which no line counts as load.
 pub(crate) const OPEN_MAX: usize = 4;
@@ -43,7 +45,9 @@ pub struct Sender {
     targets: Targets,
     keys: Vec<ProbeKey>,
     tunnels: BTreeMap<PathId, Tunnel>,
-    relayed: BTreeMap<ProbeKey, MonoMs>,
+    relayed: BTreeMap<ProbeKey, Relaying>,
+    /// The sources whose probes lose packets on other gateways.
+    lost_elsewhere: BTreeSet<Ipv4Addr>,
 }
 
 impl Sender {
@@ -55,6 +59,7 @@ impl Sender {
             keys: Vec::new(),
             tunnels: BTreeMap::new(),
             relayed: BTreeMap::new(),
+            lost_elsewhere: BTreeSet::new(),
         }
     }
 
@@ -74,17 +79,22 @@ impl Sender {
         }
 
         let mut assigned: BTreeMap<&ProbeKey, Vec<LogMs>> = BTreeMap::new();
+        let mut stakes: BTreeMap<&ProbeKey, Stake> = BTreeMap::new();
         for (route, keys) in &self.targets.of_routes {
-            let Some((path, since)) = place(state, route) else { continue };
-            for key in keys.iter().filter(|key| key.path == *path) {
-                assigned.entry(key).or_default().push(since);
+            let place = place(state, route);
+            for key in keys {
+                let since = place.filter(|(path, _)| key.path == **path).map(|(_, since)| since);
+                assigned.entry(key).or_default().extend(since);
+
+                let stake = stakes.entry(key).or_default();
+                *stake = self.stake(state, route, key).max(*stake);
             }
         }
 
         for (path, tunnel) in &mut self.tunnels {
             for (key, probe) in &mut tunnel.probes {
-                probe.follow(assigned.get(key).map_or(&[], Vec::as_slice));
-                probe.best = probe.best | state.baseline.of(key);
+                let stake = stakes.get(key).copied().unwrap_or_default();
+                probe.follow(assigned.get(key).map_or(&[], Vec::as_slice), stake, state.baseline.of(key));
             }
 
             let placement = placement(state, path);
@@ -92,6 +102,23 @@ impl Sender {
                 tunnel.placement = placement;
                 tunnel.converge(now);
             }
+        }
+    }
+
+    /// What depends on a probe for this route.
+    fn stake(&self, state: &ClusterState, id: &RouteId, key: &ProbeKey) -> Stake {
+        let Some((route, assignment)) = self.policy.route(id).zip(state.assignments.get(id)) else {
+            return Stake::NextMove;
+        };
+        let has_host = !self.targets.uncovered.contains_key(id);
+        let decides = self.policy.is_probed_host(key.target) || !has_host;
+        let is_used = assignment.path == key.path;
+        let is_preferred = return_path::preferred_to(route, &assignment.path).contains(&key.path);
+
+        match (decides, is_used) {
+            (true, _) if is_used || is_preferred => Stake::Traffic,
+            (false, true) => Stake::Diagnosis,
+            _ => Stake::NextMove,
         }
     }
 
@@ -107,8 +134,8 @@ impl Sender {
         for (number, key) in
             self.keys.iter().enumerate().filter(|(_, key)| policy.node_of_path(&key.path) == Some(self.me))
         {
-            let is_host = policy.is_probed_host(key.target);
-            let probe = Running { number, is_host, attempt: None, ..known.remove(key).unwrap_or_default() };
+            let probe =
+                known.remove(key).unwrap_or_default().renewed(number, policy.is_probed_host(key.target));
             self.tunnels.entry(key.path.clone()).or_default().probes.insert(key.clone(), probe);
         }
     }
@@ -116,12 +143,20 @@ impl Sender {
     pub fn note(&mut self, sighting: Sighting, now: MonoMs) {
         let Some(key) = self.keys.get(sighting.number) else { return };
         match self.tunnels.get_mut(&key.path).and_then(|tunnel| tunnel.probes.get_mut(key)) {
-            Some(Running { attempt: Some(attempt), .. }) => attempt.note(sighting.stage, sighting.packet),
+            Some(probe) => probe.note(sighting.stage, sighting.packet),
             None if sighting.stage == Stage::Delivered => {
-                self.relayed.insert(key.clone(), now);
+                self.relayed.entry(key.clone()).or_default().note(sighting.packet, now);
             }
-            _ => {}
+            None => {}
         }
+    }
+
+    /// Takes the sources whose probes lose packets on other gateways. Only a comparison shows whether a move would help them.
+    pub fn compare(&mut self, lost_elsewhere: BTreeSet<Ipv4Addr>, now: MonoMs) {
+        if !lost_elsewhere.is_subset(&self.lost_elsewhere) {
+            self.tunnels.values_mut().for_each(|tunnel| tunnel.question(now));
+        }
+        self.lost_elsewhere = lost_elsewhere;
     }
 
     /// Returns what to send now. `own`: the states of the gateway's own probes.
@@ -164,7 +199,7 @@ impl Sender {
     pub fn results(&self) -> Results {
         Results {
             measured: self.probes().filter_map(|probe| probe.result.clone()).collect(),
-            relayed: self.relayed.iter().map(|(key, at)| (key.clone(), *at)).collect(),
+            relayed: self.relayed.iter().map(|(key, relaying)| relaying.report(key)).collect(),
             problem: None,
         }
     }
@@ -201,176 +236,67 @@ struct Tunnel {
     is_withdrawn: bool,
     /// Until then, the site may still change its return routes.
     converges_until: MonoMs,
+    /// The newest one that a probe has been the first to show.
+    last_change: Option<Change>,
 }
 
 impl Tunnel {
     fn converge(&mut self, now: MonoMs) {
         self.converges_until = now.plus_ms(SETTLES_MS);
-        for probe in self.probes.values_mut().filter(|probe| !probe.has_settled) {
-            probe.due = probe.due.min(now);
-            // The move of another route does not explain a loss that was there before it.
-            if !probe.lacks_standby_replies() {
-                probe.standby_replies = Packets::NONE;
-            }
-            probe.attempt.iter_mut().for_each(|attempt| attempt.role = Role::Converging);
-        }
+        self.probes.values_mut().for_each(|probe| probe.converge(now));
+    }
+
+    fn question(&mut self, now: MonoMs) {
+        self.probes.values_mut().for_each(|probe| probe.question(now));
     }
 
     /// The router has lost its routes through this tunnel, or has got them back.
     fn reset(&mut self, now: MonoMs) {
-        for probe in self.probes.values_mut() {
-            probe.standby_replies = Packets::NONE;
-            probe.has_settled = false;
-        }
+        self.probes.values_mut().for_each(Running::forget_return_route);
         self.converge(now);
     }
 
     fn pause(&mut self, now: MonoMs) {
         self.reset(now);
-        for probe in self.probes.values_mut() {
-            probe.attempt = None;
-            probe.result = None;
-        }
+        self.probes.values_mut().for_each(|probe| probe.forget_result(now));
     }
 
     /// `steady_ms`: for how long a standby must get replies before they are expected, if they ever are.
     fn tick(&mut self, now: MonoMs, reference: &ProbeStatus, steady_ms: Option<u64>) -> Vec<Due> {
         let mut due = Vec::new();
+        let known = self.last_change;
         for (key, probe) in &mut self.probes {
-            if let Step::Repeat(packets) = probe.advance(key, now, reference, self.converges_until) {
+            let step = probe.advance(key, now, reference, self.converges_until, &mut self.last_change);
+            if let Step::Repeat(packets) = step {
                 due.push(Due { number: probe.number, packets });
             }
             if let Some(steady_ms) = steady_ms {
-                probe.learn_standby_replies(self.converges_until, steady_ms);
+                probe.learn_standby_replies(now, self.converges_until, steady_ms);
             }
         }
 
+        if self.last_change != known && self.last_change.is_some_and(|change| change.may_concern_all) {
+            self.question(now);
+        }
         due.extend(self.begin_next(now, reference));
         due
     }
 
-    /// The probe that has waited longest has its turn.
-    fn begin_next(&mut self, now: MonoMs, reference: &ProbeStatus) -> Option<Due> {
-        if self.probes.values().filter(|probe| probe.attempt.is_some()).count() >= OPEN_MAX {
-            return None;
+    /// At rest, one attempt begins at each tick. Probes whose results are in question take all room that there is.
+    fn begin_next(&mut self, now: MonoMs, reference: &ProbeStatus) -> Vec<Due> {
+        let open = self.probes.values().filter(|probe| probe.is_open()).count();
+        let mut waiting: Vec<&mut Running> =
+            self.probes.values_mut().filter(|probe| probe.is_due(now)).collect();
+        waiting.sort_by_key(|probe| Reverse(probe.urgency(now)));
+
+        let in_question = waiting.iter().filter(|probe| probe.is_in_question).count();
+        waiting.truncate(in_question.max(1).min(OPEN_MAX.saturating_sub(open)));
+
+        let mut due = Vec::new();
+        for probe in waiting {
+            probe.begin(now, self.converges_until, reference);
+            due.push(Due { number: probe.number, packets: Packets::ALL });
         }
-        let waiting = self.probes.values_mut().filter(|probe| probe.attempt.is_none() && probe.due <= now);
-        let probe = waiting.min_by_key(|probe| (probe.due, probe.assigned.is_none()))?;
-
-        let role = match probe.assigned {
-            _ if now < self.converges_until && !probe.has_settled => Role::Converging,
-            Some(_) => Role::InUse,
-            None => Role::Standby,
-        };
-        probe.attempt = Some(Attempt::begin(now, role, probe.assigned.unwrap_or_default(), reference));
-        Some(Due { number: probe.number, packets: Packets::ALL })
-    }
-}
-
-/// One probe of this gateway.
-#[derive(Debug, Default)]
-struct Running {
-    number: usize,
-    is_host: bool,
-    /// When one of its routes was last pointed at this path. `None` on a standby.
-    assigned: Option<LogMs>,
-    /// Its route has had a result on this path. So the moves of other routes excuse no loss.
-    has_settled: bool,
-    due: MonoMs,
-    attempt: Option<Attempt>,
-    result: Option<Measured>,
-    best: Reach,
-    /// What the far end has steadily answered through the standby since routes last moved.
-    standby_replies: Packets,
-    is_not_injected: bool,
-}
-
-impl Running {
-    /// `assigned`: the time for each of its routes that uses this path.
-    fn follow(&mut self, assigned: &[LogMs]) {
-        let has_stayed = assigned.iter().any(|since| Some(*since) <= self.assigned);
-        self.has_settled &= has_stayed;
-        self.assigned = assigned.iter().copied().max();
-    }
-
-    fn advance(&mut self, key: &ProbeKey, now: MonoMs, reference: &ProbeStatus, converged: MonoMs) -> Step {
-        let Some(mut attempt) = self.attempt.take() else { return Step::Wait };
-        let step = attempt.step(now, self.awaited(&attempt), reference);
-        self.is_not_injected = step == Step::NotInjected;
-        self.due = now.plus_ms(INTERVAL_MS);
-        if attempt.role == Role::Converging {
-            self.due = self.due.min(converged);
-        }
-
-        match step {
-            Step::Wait | Step::Repeat(_) => self.attempt = Some(attempt),
-            Step::Conclude => self.conclude(key, &attempt, now),
-            Step::NotInjected => self.result = None,
-            Step::Abandon => {}
-        }
-        step
-    }
-
-    /// What an attempt is repeated for. Whatever the assessment may call lost must be among it, and that includes what only another gateway
-    /// has seen pass. So after a change, everything is tried.
-    fn awaited(&self, attempt: &Attempt) -> Reach {
-        let last = self.result.as_ref().map(|result| result.outcome);
-        let known = last.filter(|last| last.reach.covers(attempt.reach));
-        let forwarded = if known.is_some() { self.best.forwarded } else { Packets::ALL };
-
-        let replies = match (attempt.role, known) {
-            (Role::Converging, _) => Packets::NONE,
-            (Role::Standby, Some(last)) => self.standby_replies | last.reach.delivered,
-            (Role::Standby, None) => self.standby_replies,
-            // Another gateway may relay them.
-            (Role::InUse, _) if self.is_host && self.best.delivered.is_empty() => Packets::ALL,
-            (Role::InUse, Some(last)) if last.role == Role::InUse => self.best.delivered,
-            (Role::InUse, _) => Packets::ALL,
-        };
-        Reach::answered(forwarded, replies | attempt.reach.returned)
-    }
-
-    fn conclude(&mut self, key: &ProbeKey, attempt: &Attempt, now: MonoMs) {
-        let Attempt { role, assigned, reach, began, .. } = *attempt;
-        self.best = self.best | reach;
-        self.has_settled |= role == Role::InUse;
-
-        // While routes leave a fault one by one, its result must stay until the last has left.
-        let is_same_in_gateway = |last: &Measured| {
-            last.outcome.reach.forwarded == reach.forwarded && reach.returned == reach.delivered
-        };
-        if role == Role::Converging && self.result.as_ref().is_some_and(is_same_in_gateway) {
-            return;
-        }
-
-        let unchanged = self.result.as_ref().filter(|last| last.outcome.reach == reach);
-        let since = unchanged.map_or(now, |last| last.since);
-        if unchanged.is_none() {
-            // A comparison with another path needs a second attempt.
-            self.due = now;
-        }
-
-        let expected = match role {
-            Role::InUse => self.best.delivered,
-            Role::Standby => self.standby_replies,
-            Role::Converging => Packets::NONE,
-        };
-        let outcome = Outcome { role, assigned, reach, best: self.best, expected };
-        self.result = Some(Measured { key: key.clone(), outcome, since, checked: began });
-    }
-
-    fn lacks_standby_replies(&self) -> bool {
-        let outcome = self.result.as_ref().map(|result| result.outcome);
-        outcome.is_some_and(|last| last.role == Role::Standby && !last.reach.delivered.covers(last.expected))
-    }
-
-    /// A host answers by the site's return route, so a standby can't expect its replies.
-    fn learn_standby_replies(&mut self, converged: MonoMs, steady_ms: u64) {
-        let Some(result) = self.result.as_ref().filter(|result| result.outcome.role == Role::Standby) else {
-            return;
-        };
-        if !self.is_host && result.checked.since_ms(result.since.max(converged)) >= steady_ms {
-            self.standby_replies = self.standby_replies | result.outcome.reach.delivered;
-        }
+        due
     }
 }

@@ -54,6 +54,7 @@ pub struct Targets {
     pub of_routes: BTreeMap<RouteId, BTreeSet<ProbeKey>>,
     pub uncovered: BTreeMap<RouteId, Uncovered>,
     all: BTreeSet<ProbeKey>,
+    counts_by_path: BTreeMap<PathId, usize>,
 }
 
 impl Targets {
@@ -95,14 +96,18 @@ impl Targets {
     }
 
     fn add(&mut self, route: &Route, keys: BTreeSet<ProbeKey>) -> Result<(), Uncovered> {
-        let on_path = |path: &PathId| self.all.union(&keys).filter(|key| key.path == *path).count();
-        if route.paths.iter().any(|path| on_path(path) > PER_PATH_MAX)
-            || self.all.union(&keys).count() > PROBES_MAX
-        {
+        let new: Vec<&ProbeKey> = keys.iter().filter(|key| !self.all.contains(key)).collect();
+        let mut counts = BTreeMap::new();
+        for key in &new {
+            let known = self.counts_by_path.get(&key.path).copied().unwrap_or(0);
+            *counts.entry(&key.path).or_insert(known) += 1;
+        }
+        if counts.values().any(|count| *count > PER_PATH_MAX) || self.all.len() + new.len() > PROBES_MAX {
             return Err(Uncovered::TooMany);
         }
 
-        self.all.extend(keys.iter().cloned());
+        self.counts_by_path.extend(counts.into_iter().map(|(path, count)| (path.clone(), count)));
+        self.all.extend(new.into_iter().cloned());
         self.of_routes.insert(route.id.clone(), keys);
         Ok(())
     }

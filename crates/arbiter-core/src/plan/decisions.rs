@@ -7,6 +7,7 @@ use crate::follow::Preference;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Route, Target};
+use crate::return_path::Site;
 use crate::select::{Groups, Hold};
 use crate::state::ClusterState;
 use crate::verdict::route::SITE_FOLLOWS_MS;
@@ -176,18 +177,24 @@ impl Plan {
         })
     }
 
-    /// Whether the site replies to a route through `other`, and not through the path that it uses. Without forwarded probes, only its
-    /// users show that, and only at a site that nothing signals.
+    /// Whether the site replies to a route through `other`, and not through the path that it uses. Until probes show that, a site
+    /// that nothing signals is taken to do so if no replies come where the route is.
     pub(crate) fn is_answered_through(&self, route: &RouteId, other: &PathId, used: &PathId) -> bool {
         let assessed = |path| self.paths.get(path).map(|judged| &judged.assessed);
-        match assessed(other).and_then(|assessed| assessed.replies.get(route)) {
-            Some(replies) => matches!(replies, Replies::OfRouter | Replies::OfHost),
+        let replies = |path| assessed(path)?.replies(route);
+        let has_none = replies(used) == Some(Replies::Missing);
+
+        match replies(other) {
+            Some(Replies::OfRouter | Replies::OfHost) => true,
+            Some(Replies::Partial) => has_none,
+            Some(Replies::Missing | Replies::Relayed) => false,
             None => {
                 let users = assessed(used).and_then(|assessed| assessed.connections.get(route));
-                self.groups.is_untold(route)
-                    && users.is_some_and(|users| {
-                        users.lack_return_traffic || matches!(users.failure(), Some(Failure::Unanswered(_)))
-                    })
+                let lacks_replies = users.is_some_and(|users| {
+                    let failure = users.failure().or(users.silence.as_ref().map(|silence| silence.failure));
+                    users.lack_return_traffic || matches!(failure, Some(Failure::Unanswered(_)))
+                });
+                self.groups.is_untold(route) && (has_none || lacks_replies)
             }
         }
     }
@@ -206,7 +213,9 @@ impl Plan {
         let mut connections =
             self.paths.get(to).into_iter().flat_map(|judged| judged.assessed.connections.values());
 
-        arrived_ms.min(unknown_ms) >= SITE_FOLLOWS_MS
+        let is_signalled = self.groups.site(route) == Some(Site::FollowsRoute);
+        unknown_ms >= SITE_FOLLOWS_MS
+            && (arrived_ms >= SITE_FOLLOWS_MS || !is_signalled)
             && self.keeps_return_traffic(route, from)
             && (loses_probes || connections.any(|connections| connections.lack_return_traffic))
     }

@@ -39,6 +39,9 @@ fn of_fault(fault: &Fault) -> Alarm {
         Place::Outbound | Place::Inbound => {
             "check the forward chain of that gateway's firewall, and its routing rules"
         }
+        Place::Site => {
+            "check the site's firewalls for that subnet, and whether the probed host has banned the source of the probes"
+        }
         Place::Beyond => {
             "check the site's return route for that subnet, its router's LAN and firewall, and the MTU of the link"
         }

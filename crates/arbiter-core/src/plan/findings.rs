@@ -150,6 +150,14 @@ impl<'a> Judge<'a> {
             _ if self.has_left_its_return_traffic(case) => {
                 Some(Finding::Failed(format!("its return traffic has not followed to {}", case.trial.to)))
             }
+            Assessment::Unmeasured(Gap::NoReply { is_in_use: true })
+                if !case.trial.is_rescue() && self.fails_by_silence(case) && !case.awaits_attempts() =>
+            {
+                Some(Finding::Failed(format!(
+                    "its forwarded probes have not passed {} since the move",
+                    case.trial.to
+                )))
+            }
             // With many subnets the probes take turns, and a turn that has not come is no loss.
             Assessment::Unmeasured(Gap::NoReply { is_in_use: false })
             | Assessment::Passes(Proof { in_use_age_ms: None, .. })

@@ -4,7 +4,7 @@ use super::{Plan, Situation};
 use crate::address;
 use crate::health::Code;
 use crate::policy::Route;
-use crate::select::Site;
+use crate::return_path::Site;
 
 /// Alarms after which nothing is due. Every other one may stand for a wait.
 const LASTING: [Code; 7] = [

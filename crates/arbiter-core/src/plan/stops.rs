@@ -140,7 +140,7 @@ pub(super) fn may_deliver_replies(
     };
     let has_left_its_replies = |route: &&Route| {
         let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
-        let replies = used.and_then(|path| path.assessed.replies.get(&route.id));
+        let replies = used.and_then(|path| path.assessed.replies(&route.id));
         plan.groups.is_untold(&route.id) && replies.is_some_and(|replies| !replies.reach_users())
     };
 

@@ -25,8 +25,8 @@ numbers! {
         /// Reports older than this do not count. Smaller: a failed gateway is detected sooner. Larger: slow or lossy
         /// connections between the nodes do no harm. The minimum keeps a single lost report without effect.
         report_stale_after_ms: u64 = 300, 40..=10 * MINUTE, at least "twice `report_interval`" |it| it.report_interval_ms.saturating_mul(2);
-        /// A route stays this long on a path that is `Unknown` while another path is `Up`. A path is `Unknown` while
-        /// `arbiterd` restarts on its gateway: increase the value if your upgrades take longer.
+        /// A route stays this long on a path that is `Unknown` while another path is `Up`, unless it is seen to lose its traffic.
+        /// A path is `Unknown` while `arbiterd` restarts on its gateway: increase the value if your upgrades take longer.
         unknown_grace_ms: u64 = 60_000, 1..=DAY;
         /// A route returns to a better path when that path has been `Up` for this long without interruption. Increase it
         /// for unstable lines.

@@ -355,7 +355,7 @@ impl ReportTable {
                 forwarded_probes: report.forwarded_probes.facts_at(report.stamp),
                 link_pings: report.detour.forwarded.clone(),
                 detours: report.detour.through.clone(),
-                masquerades_to: report.detour.masquerades_to,
+                masquerades_to: report.detour.masquerades_to.or(report.connections.masquerades_to),
                 has_follower: report.has_follower,
             }
         };

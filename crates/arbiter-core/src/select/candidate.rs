@@ -1,14 +1,14 @@
 //! Ranks the paths of one route.
 
-use super::group::{Findings, Group, Site};
+use super::group::{Findings, Group};
 use super::rank::{Life, Link, Rank, Request};
 use crate::assessment::{Fault, Replies};
 use crate::evidence::Verdict;
 use crate::ids::PathId;
 use crate::plan::{Plan, Situation};
 use crate::policy::{Path, Route};
-use crate::return_path;
-use crate::verdict::{Judgement, Viability};
+use crate::return_path::{self, Site};
+use crate::verdict::Judgement;
 use std::cmp::Reverse;
 
 /// One of a route's paths.
@@ -62,12 +62,12 @@ impl<'a> Subject<'a> {
         let path = state.policy.path(id)?;
         let judgement = self.plan.paths.get(id)?;
         let findings = self.group.findings.get(id)?;
-        let replies = judgement.assessed.replies.get(&self.route.id).copied();
+        let replies = judgement.assessed.replies(&self.route.id);
 
         let gateway = path.gateway.as_ref();
         let is_current = current == Some(id);
         let rank = Rank {
-            life: life(judgement.viability),
+            life: Life::of(judgement.viability),
             damage: Reverse(findings.worst.as_ref().map(|(damage, _)| *damage)),
             is_unsuspected: !(is_current && judgement.assessed.suspicions.contains_key(&self.route.id)),
             is_ready: judgement.verdict == Verdict::Up || judgement.viability.can_take() && !is_current,
@@ -76,7 +76,7 @@ impl<'a> Subject<'a> {
             is_in_service: !gateway.is_some_and(|gateway| state.is_drained(gateway)),
             request: self.request(id),
             is_followed: state.preferred_path(self.route).is_some_and(|(followed, _)| followed.id == *id),
-            rivals: Reverse(if replies.is_some_and(Replies::reach_users) {
+            rivals: Reverse(if replies.is_some_and(Replies::reach_users) && !self.has_site_left(judgement) {
                 0
             } else {
                 self.rivals(id, current)
@@ -85,6 +85,21 @@ impl<'a> Subject<'a> {
             place: Reverse(place),
         };
         Some(Candidate { path, judgement, findings, replies, rank })
+    }
+
+    /// Whether a host has begun to reply through another path since it was last seen to reply through this one.
+    fn has_site_left(&self, judged: &Judgement) -> bool {
+        let own = judged.assessed.answered.get(&self.route.id).filter(|own| own.replies == Replies::OfHost);
+        let mut paths = self.route.paths.iter().filter_map(|id| self.plan.paths.get(id));
+        own.is_some_and(|own| paths.any(|other| self.has_site_come(other, own.age_ms)))
+    }
+
+    /// Whether a host has begun within this time to reply through a path that was `Up` before.
+    pub fn has_site_come(&self, judged: &Judgement, within_ms: u64) -> bool {
+        let changed_ms = judged.assessed.changed_ms.get(&self.route.id);
+        self.group.site != Site::BehindNat
+            && judged.assessed.replies(&self.route.id) == Some(Replies::OfHost)
+            && changed_ms.is_some_and(|changed_ms| *changed_ms < within_ms.min(judged.for_ms))
     }
 
     fn request(&self, id: &PathId) -> Request {
@@ -109,14 +124,6 @@ impl<'a> Subject<'a> {
 
         let preferred = return_path::preferred_to(self.route, id).iter();
         preferred.filter(|other| keeps_replies(other) && self.plan.is_up(other)).count()
-    }
-}
-
-const fn life(viability: Viability) -> Life {
-    match viability {
-        Viability::Dead => Life::Dead,
-        Viability::Failing => Life::Failing,
-        Viability::Unsure | Viability::Opening | Viability::Standby | Viability::Works => Life::Alive,
     }
 }
 

@@ -1,16 +1,15 @@
 //! What a move must wait for. Nothing here delays the failover from a dead path to one that works.
 
 use super::candidate::{Candidate, Subject};
-use super::group::Site;
 use super::hold::Hold;
 use super::rank::{Criterion, Life, Request};
-use crate::assessment::{Fault, Place, Replies, Source, Suspicion};
+use crate::assessment::{Answered, Fault, Place, Replies, Source, Suspicion};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::forwarded::Loss;
 use crate::plan::Situation;
 use crate::planted::{Bug, planted};
-use crate::return_path;
+use crate::return_path::{self, Site};
 use crate::state::Assignment;
 use crate::verdict::bgp::{BgpState, BgpStatus};
 use crate::verdict::route::{is_forwarded, probed};
@@ -231,14 +230,15 @@ impl Move<'_, '_> {
         )
     }
 
-    /// Whether some traffic may still pass here, and a move would part it from its replies.
+    /// Whether the site will not notice the move, and nothing shows that it would bring replies.
     fn would_lose_replies(&self, fault: &Fault) -> bool {
         let Self { here, to, subject, .. } = *self;
         let policy = &subject.situation.state.policy;
         let is_untold = match subject.group.site {
             Site::Untold => true,
             Site::FollowsGroup => return_path::can_tell(policy, here.id()).is_err(),
-            Site::FollowsRoute | Site::BehindNat => false,
+            Site::FollowsRoute => false,
+            Site::BehindNat => return self.answered().is_some_and(|answered| !answered.differs_from(fault)),
         };
         if !is_untold || here.rank.place < to.rank.place {
             return false;
@@ -249,7 +249,16 @@ impl Move<'_, '_> {
             let drops_users = here.judgement.assessed.connections.values().any(|seen| seen.dropped.is_some());
             return !drops_users || planted(Bug::OneWayIgnored);
         }
-        fault.loss < Loss::Everything && to.replies == Some(Replies::Missing)
+        match self.answered() {
+            // That says nothing about the way of the site's replies, which still lead through a fault beyond the gateway.
+            Some(Answered { replies: Replies::OfRouter, .. }) => fault.place != Place::Outbound,
+            Some(answered) => !(answered.replies.reach_users() && answered.age_ms < fault.for_ms),
+            None => false,
+        }
+    }
+
+    fn answered(&self) -> Option<&Answered> {
+        self.to.judgement.assessed.answered.get(&self.subject.route.id)
     }
 
     /// A held path may lose the replies again as soon as it is used. So a group goes there only if it has not lost as much there, and ends on
@@ -295,8 +304,8 @@ impl Move<'_, '_> {
 
         let carries = here.judgement.assessed.carries;
         let has_site_left = to.replies == Some(Replies::OfHost) && subject.group.site != Site::BehindNat;
-        let forwards =
-            is_forwarded(&state.policy, evidence, here.id()) == Some(true) && carries != Some(false);
+        let passes_pings = is_forwarded(&state.policy, evidence, here.id());
+        let forwards = passes_pings == Some(true) && carries != Some(false);
         unless(forwards && !has_site_left, Hold::StillForwards(here.id().clone()))?;
 
         let is_worse = match carries {
@@ -306,7 +315,9 @@ impl Move<'_, '_> {
         unless(is_worse, self.held_down())?;
 
         let left_ms = state.policy.timing.unknown_grace_ms.saturating_sub(here.judgement.for_ms);
-        unless(left_ms > 0, Hold::Grace { left_ms })
+        let is_refuted =
+            passes_pings == Some(false) || subject.has_site_come(to.judgement, here.judgement.for_ms);
+        unless(left_ms > 0 && !is_refuted, Hold::Grace { left_ms })
     }
 
     /// What each move waits for that nothing forces.
@@ -415,7 +426,8 @@ impl Move<'_, '_> {
     fn rejoin(&self) -> Waits {
         self.may_fail_back()?;
         self.is_open()?;
-        self.recovery(self.wait_ms().min(BACK_MS))?;
+        let is_lost_meanwhile = self.subject.group.site == Site::Untold && self.here.replies.is_some();
+        self.recovery(if is_lost_meanwhile { 0 } else { self.wait_ms().min(BACK_MS) })?;
         unless(self.subject.awaits_trial(), Hold::OnTrial)
     }
 

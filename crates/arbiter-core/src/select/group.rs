@@ -4,12 +4,11 @@
 //! one is a fault of all. Each other route is a group of its own.
 
 use crate::assessment::{Assessment, Fault, Replies};
-use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::forwarded::{Loss, loss_of};
 use crate::ids::{PathId, RouteId};
-use crate::policy::{Policy, Route};
-use crate::return_path;
+use crate::policy::Route;
+use crate::return_path::{Site, Sites};
 use crate::state::{Assignment, ClusterState};
 use crate::time::LogMs;
 use crate::verdict::Judgement;
@@ -17,19 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// EC2 moves so many routes within the time of a blip, also if it has just been busy.
 const MOVED_AT_ONCE: usize = 10;
-
-/// What becomes of the replies when a route moves.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Site {
-    /// They follow when all routes have left the path: BFD, or BGP without `subnets`.
-    FollowsGroup,
-    /// They follow each route: BGP, a following cluster, or they have no other way.
-    FollowsRoute,
-    /// Nothing can tell the routers. They leave a tunnel only if they find it dead.
-    Untold,
-    /// They follow by themselves, but each move resets the connections.
-    BehindNat,
-}
 
 /// What a group loses on a path. The greater one is worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,8 +103,8 @@ impl Groups {
     /// only repeat that with users.
     pub(crate) fn loses_replies(&self, route: &RouteId, from: &Judgement, to: &Judgement) -> bool {
         self.is_untold(route)
-            && from.assessed.replies.get(route) == Some(&Replies::OfHost)
-            && to.assessed.replies.get(route) == Some(&Replies::Missing)
+            && matches!(from.assessed.replies(route), Some(Replies::OfHost | Replies::Partial))
+            && to.assessed.replies(route) == Some(Replies::Missing)
     }
 
     pub(super) fn is_kept_home(&self, path: &PathId) -> bool {
@@ -144,57 +130,6 @@ impl Groups {
         let known = self.worst(route, other).map(|(known, _)| known);
         (Some(damage) > known).then_some(fault)
     }
-}
-
-/// What decides how sites follow.
-struct Sites<'a> {
-    policy: &'a Policy,
-    /// The paths whose gateway can tell its router of a move.
-    signalled: BTreeSet<&'a PathId>,
-    /// For each path whose gateway masquerades: the most specific destination of a connection that shows it.
-    masqueraded: BTreeMap<&'a PathId, Destination>,
-    has_follower: bool,
-}
-
-impl<'a> Sites<'a> {
-    fn of(policy: &'a Policy, evidence: &Evidence) -> Self {
-        let paths = policy.paths.iter().map(|path| &path.id);
-        Self {
-            policy,
-            signalled: paths
-                .clone()
-                .filter(|path| return_path::is_signalled(policy, evidence, path))
-                .collect(),
-            masqueraded: paths
-                .filter_map(|path| Some((path, masqueraded(policy, evidence, path)?)))
-                .collect(),
-            has_follower: evidence.nodes.values().any(|facts| facts.has_follower),
-        }
-    }
-
-    /// A gateway that has just started has neither a session nor a connection. So any path of the route may show the kind of its site.
-    fn of_route(&self, route: &Route) -> Site {
-        let is_masqueraded =
-            |path| self.masqueraded.get(path).is_some_and(|to| route.network().as_ref() == Some(to));
-
-        if route.paths.iter().any(is_masqueraded) {
-            Site::BehindNat
-        } else if self.has_follower || !return_path::has_way_back(self.policy, route) {
-            Site::FollowsRoute
-        } else if !route.paths.iter().any(|path| self.signalled.contains(path)) {
-            Site::Untold
-        } else if return_path::shares_way_back(self.policy, route) {
-            Site::FollowsGroup
-        } else {
-            Site::FollowsRoute
-        }
-    }
-}
-
-fn masqueraded(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<Destination> {
-    let host = evidence.nodes.get(&policy.node_of_path(path)?)?.masquerades_to?;
-    let containing = policy.destinations().iter().filter(|destination| destination.contains(host.into()));
-    containing.max_by_key(|destination| destination.prefix_len()).cloned()
 }
 
 struct Facts<'a> {

@@ -3,7 +3,8 @@
 //! ```text
 //!  assessments ──► group ──► rank ──► decide ──► move, or stay
 //!                              ▲         ▲             │
-//!                   requests ──┘      damping ──► holds ──► `explain`, and what comes next
+//!                   requests ──┤      damping ──► holds ──► `explain`, and what comes next
+//!                              └────► signal ──► BFD, BGP, detours, the next failure
 //! ```
 //!
 //! A route takes the best path that outranks its own. The criterion in which that path is better gives the move its cause, and the
@@ -15,9 +16,10 @@ mod decide;
 mod group;
 mod hold;
 mod rank;
+mod signal;
 
 pub(crate) use candidate::may_use;
 pub(crate) use decide::{Decision, Selector};
 pub use group::Groups;
-pub(crate) use group::Site;
 pub use hold::Hold;
+pub use signal::{Outlook, Signals, Standing};

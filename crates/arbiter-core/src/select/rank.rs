@@ -1,7 +1,7 @@
 //! The order of a route's paths.
 
 use super::group::Damage;
-use crate::verdict::Grade;
+use crate::verdict::{Grade, Viability};
 use std::cmp::{Ordering, Reverse};
 
 /// How much a route wants a path. The greater rank is better, and an earlier field outweighs all later ones.
@@ -38,6 +38,16 @@ pub(super) enum Life {
     Failing,
     /// It is not known to be `Down`.
     Alive,
+}
+
+impl Life {
+    pub const fn of(viability: Viability) -> Self {
+        match viability {
+            Viability::Dead => Self::Dead,
+            Viability::Failing => Self::Failing,
+            Viability::Unsure | Viability::Opening | Viability::Standby | Viability::Works => Self::Alive,
+        }
+    }
 }
 
 /// What operators want of a path.

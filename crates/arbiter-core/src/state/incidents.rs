@@ -30,7 +30,6 @@ impl ClusterState {
     ) -> Result<Applied, Refusal> {
         for (key, effect) in &record.ended {
             let Some(OpenIncident { incident, began, since }) = self.incidents.remove(key) else { continue };
-            self.count_gap(&incident, record.ended_wall_ms.get(key).copied().unwrap_or(wall_ms));
 
             // Each change of the leader loses some log time.
             let by_clock = record.ended_wall_ms.get(key).zip(incident.since_wall_ms);

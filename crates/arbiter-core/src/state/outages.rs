@@ -1,12 +1,10 @@
 //! Copies outages and failovers from the log into the ledger of availability.
 
 use super::ClusterState;
-use crate::availability::{Ledger, Period, Summary};
+use crate::availability::{Disruption, Ledger, Period, Summary};
 use crate::check;
-use crate::command::{Cause, Incident, IncidentRecord, Intent};
+use crate::command::{Cause, IncidentRecord, Intent};
 use crate::evidence::Evidence;
-use crate::forwarded::Targets;
-use crate::health::Code;
 use crate::ids::{PathId, RouteId};
 use crate::problems::TRAFFIC;
 use crate::time::UnixMs;
@@ -21,11 +19,19 @@ impl ClusterState {
         let Some(ledger) = &mut self.availability else { return };
         let changed = |route: &RouteId| record.changed_wall_ms.get(route).copied();
 
+        if let Some(unmeasured) = &record.unmeasured {
+            let routes = unmeasured.keys().cloned().collect();
+            ledger.set_unmeasured(&routes, |route| unmeasured.get(route).copied().unwrap_or(wall_ms));
+        }
+
         if record.ended.iter().any(|(key, _)| key == TRAFFIC) {
             let ended = record.ended_wall_ms.get(TRAFFIC).copied().unwrap_or(wall_ms);
             ledger.set_stopped(&BTreeSet::new(), |route| changed(route).unwrap_or(ended), "");
         }
 
+        for Disruption { period, routes, cause } in &record.interruptions {
+            ledger.add_outage(*period, routes, cause);
+        }
         record.flowed.iter().for_each(|(period, routes)| ledger.take_out(*period, routes));
 
         for episode in record.past.iter().filter(|episode| episode.incident.key == TRAFFIC) {
@@ -46,37 +52,7 @@ impl ClusterState {
     }
 
     pub fn availability_within(&self, period: Period, now: UnixMs) -> Summary {
-        let Some(mut ledger) = self.availability.clone() else { return Summary::default() };
-        for (gap, routes) in self.incidents.values().filter_map(|open| self.gap_of(&open.incident, now)) {
-            ledger.add_gap(gap, routes);
-        }
-        ledger.summary(&self.policy, period, now)
-    }
-
-    pub(super) fn count_gap(&mut self, incident: &Incident, ended: UnixMs) {
-        if let Some((gap, routes)) = self.gap_of(incident, ended)
-            && let Some(ledger) = &mut self.availability
-        {
-            ledger.add_gap(gap, routes);
-        }
-    }
-
-    /// The time and the routes that a silent host, or a gateway that sends no probes, has left unmeasured.
-    fn gap_of(&self, incident: &Incident, to: UnixMs) -> Option<(Period, BTreeSet<RouteId>)> {
-        let from = incident.since_wall_ms.filter(|_| incident.code == Code::Unmeasured.name())?;
-        let gateway_of = |route: &RouteId| {
-            let path = self.policy.path(&self.assignments.get(route)?.path)?;
-            Some(path.gateway.as_ref()?.as_str())
-        };
-
-        let mut routes = BTreeSet::new();
-        for (route, keys) in Targets::of(&self.policy).of_routes {
-            let probes_host = keys.iter().any(|key| key.target.to_string() == incident.subject);
-            if probes_host || gateway_of(&route) == Some(&incident.subject) {
-                routes.insert(route);
-            }
-        }
-        (!routes.is_empty()).then_some((Period { from, to }, routes))
+        self.availability.as_ref().map(|ledger| ledger.summary(&self.policy, period, now)).unwrap_or_default()
     }
 
     /// Counts a move, if a fault of the path `from` has caused it.

@@ -34,7 +34,7 @@ pub(super) fn apply_of_last_release(
     state.apply_intents(at, wall_ms, batch, is_justified_by_fewer_probes)
 }
 
-/// These rules heed fewer forwarded probes, and no connections in a failback. Nodes of that release may be in the cluster, and would
+/// These rules heed fewer forwarded probes, no connections in a failback, and nothing that shortens `unknown_grace`. Nodes of that release may be in the cluster, and would
 /// refuse a move that needs the others.
 fn is_justified_by_fewer_probes(
     state: &ClusterState,
@@ -50,6 +50,12 @@ fn is_justified_by_fewer_probes(
             for facts in nodes {
                 facts.forwarded_probes.measured.clear();
                 facts.connections.records.clear();
+            }
+        }
+        (Cause::UnknownGrace, _) => {
+            for facts in nodes {
+                facts.forwarded_probes.measured.clear();
+                facts.link_pings.clear();
             }
         }
         (Cause::Failover, Some(route)) => {

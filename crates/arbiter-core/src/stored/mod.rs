@@ -4,6 +4,7 @@
 //! by today's rules, and this module corrects the result where the rules of its time differed. What it does is therefore a format.
 //! `docs/internals/formats.md` lists the versions.
 
+mod gaps;
 mod hold_downs;
 mod intents;
 mod later_facts;
@@ -28,6 +29,7 @@ pub(crate) fn apply(state: &mut ClusterState, at: EntryId, proposal: &Proposal) 
     }
 
     let rules = state.rules_version;
+    let gaps = gaps::ended_by(state, proposal);
     let answer = match proposal.command {
         Command::Access { .. } | Command::Readmit { .. } | Command::Member { .. } => {
             members::apply(state, at, proposal)
@@ -37,6 +39,9 @@ pub(crate) fn apply(state: &mut ClusterState, at: EntryId, proposal: &Proposal) 
         _ => state.dispatch(at, proposal),
     };
 
+    if let (Ok(_), Some(ledger)) = (&answer, &mut state.availability) {
+        gaps.into_iter().for_each(|(period, routes)| ledger.add_gap(period, routes));
+    }
     if state.rules_version != rules {
         convert(state, at);
     }

@@ -62,8 +62,13 @@ impl ForwardedTask {
             }
 
             let reported = control.report_forwarded_probes(self.results()).await;
-            is_in_touch = *reported.as_ref().unwrap_or(&is_in_touch);
-            if reported.is_ok() && !self.sender.has_probes() {
+            let is_reported = reported.is_ok();
+            if let Ok(others) = reported {
+                is_in_touch = others.is_in_touch;
+                self.sender.compare(others.losing_sources, self.clock.now());
+            }
+
+            if is_reported && !self.sender.has_probes() {
                 self.wire.close();
                 if states.wait_for(|newer| newer.policy != state.policy).await.is_ok() {
                     states.mark_changed();

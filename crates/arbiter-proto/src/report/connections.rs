@@ -9,6 +9,7 @@ pub(super) fn write(sample: &Sample<MonoMs>) -> Option<v1::ConnectionSample> {
     (*sample != Sample::default()).then(|| v1::ConnectionSample {
         sees_all: sample.sees_all,
         records: sample.records.iter().map(write_record).collect(),
+        masquerades_to: sample.masquerades_to.map(u32::from),
     })
 }
 
@@ -20,6 +21,7 @@ pub(super) fn read(sample: v1::ConnectionSample) -> Option<Sample<MonoMs>> {
     Some(Sample {
         sees_all: sample.sees_all,
         records: sample.records.iter().map(read_record).collect::<Option<_>>()?,
+        masquerades_to: sample.masquerades_to.map(Into::into),
     })
 }
 
@@ -102,6 +104,7 @@ pub(super) fn example() -> Sample<MonoMs> {
     };
     Sample {
         sees_all: true,
+        masquerades_to: Some([10, 10, 3, 10].into()),
         records: vec![record("172.16.3.10", "10.10.3.10:443"), record("2001:db8::1", "[2001:db8:1::1]:22")],
     }
 }

@@ -1,16 +1,16 @@
 //! Converts the results of forwarded probes.
 
 use crate::v1;
-use arbiter_core::forwarded::{Measured, Outcome, PROBES_MAX, Packets, ProbeKey, Reach, Results, Role};
+use arbiter_core::forwarded::{
+    Measured, Outcome, PROBES_MAX, Packets, ProbeKey, Reach, Relay, Results, Role,
+};
 use arbiter_core::ids::PathId;
 use arbiter_core::time::{LogMs, MonoMs};
 
 pub(super) fn write(results: &Results) -> Option<v1::ForwardedProbes> {
-    let relayed =
-        |(key, at): &(ProbeKey, MonoMs)| v1::RelayedReply { key: Some(write_key(key)), at_ms: at.0 };
     (*results != Results::default()).then(|| v1::ForwardedProbes {
         measured: results.measured.iter().map(write_result).collect(),
-        relayed: results.relayed.iter().map(relayed).collect(),
+        relayed: results.relayed.iter().map(write_relay).collect(),
         problem: results.problem.clone(),
     })
 }
@@ -21,10 +21,9 @@ pub(super) fn read(results: v1::ForwardedProbes) -> Option<Results> {
         return None;
     }
 
-    let relayed = |reply: v1::RelayedReply| Some((read_key(reply.key?), MonoMs(reply.at_ms)));
     Some(Results {
         measured: results.measured.into_iter().map(read_result).collect::<Option<_>>()?,
-        relayed: results.relayed.into_iter().map(relayed).collect::<Option<_>>()?,
+        relayed: results.relayed.into_iter().map(read_relay).collect::<Option<_>>()?,
         problem: results.problem,
     })
 }
@@ -44,6 +43,7 @@ fn write_result(result: &Measured) -> v1::ForwardedResult {
         expected: Some(result.outcome.expected.bits()),
         since_ms: result.since.0,
         checked_ms: result.checked.0,
+        changed_ms: Some(result.changed.0),
         assigned_ms: result.outcome.assigned.0,
     }
 }
@@ -67,6 +67,25 @@ fn read_result(result: v1::ForwardedResult) -> Option<Measured> {
         outcome,
         since: MonoMs(result.since_ms),
         checked: MonoMs(result.checked_ms),
+        changed: MonoMs(result.changed_ms.unwrap_or(result.since_ms)),
+    })
+}
+
+fn write_relay(relay: &Relay) -> v1::RelayedReply {
+    v1::RelayedReply {
+        key: Some(write_key(&relay.key)),
+        at_ms: relay.last.0,
+        missing: relay.missing.bits(),
+        lag_ms: relay.lag_ms,
+    }
+}
+
+fn read_relay(reply: v1::RelayedReply) -> Option<Relay> {
+    Some(Relay {
+        key: read_key(reply.key?),
+        last: MonoMs(reply.at_ms),
+        missing: Packets::from_bits(reply.missing),
+        lag_ms: reply.lag_ms,
     })
 }
 
@@ -105,8 +124,14 @@ pub(super) fn example() -> Results {
     };
 
     Results {
-        measured: vec![Measured { key: key.clone(), outcome, since: MonoMs(500), checked: MonoMs(700) }],
-        relayed: vec![(key, MonoMs(900))],
+        measured: vec![Measured {
+            key: key.clone(),
+            outcome,
+            since: MonoMs(500),
+            checked: MonoMs(700),
+            changed: MonoMs(400),
+        }],
+        relayed: vec![Relay { key, last: MonoMs(900), missing: Packets::from_bits(4), lag_ms: 250 }],
         problem: Some("no interface".to_owned()),
     }
 }

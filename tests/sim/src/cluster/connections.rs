@@ -3,7 +3,7 @@
 use super::counters::Counters;
 use super::packets::{Lost, SITES, World, host};
 use super::partial::{Dropped, Exchange, Packet};
-use super::policy::GATEWAYS;
+use super::policy::{GATEWAYS, gateway_address};
 use super::random::Random;
 use super::shared_tunnel::Process;
 use super::sim::Sim;
@@ -86,7 +86,11 @@ impl Kernel<'_> {
                         Step::Returned => returns,
                         Step::Answered => returns && !is_filtered,
                     });
-                    segments.extend(seen.map(|&step| Segment { pair, sequence, step }));
+                    segments.extend(seen.map(|&step| Segment {
+                        pair: self.translated(world, site, pair, step),
+                        sequence,
+                        step,
+                    }));
 
                     if loses_replies && server == SERVERS[1] {
                         let reply = Segment { pair, sequence, step: Step::Answered };
@@ -104,6 +108,14 @@ impl Kernel<'_> {
             }
         }
         segments
+    }
+
+    /// Between a gateway that masquerades and the site, a connection has the gateway's address.
+    fn translated(&self, world: &World, site: usize, pair: Pair, step: Step) -> Pair {
+        if world.sites[site].sees_only_gateways && matches!(step, Step::Forwarded | Step::Returned) {
+            return Pair { client: gateway_address(GATEWAYS[self.gateway].0).into(), ..pair };
+        }
+        pair
     }
 
     /// Those that are due, and pass this gateway now. They do so even if it drops new SYNs.

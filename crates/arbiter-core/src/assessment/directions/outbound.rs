@@ -1,7 +1,7 @@
 //! The direction from the subnet to the site.
 
 use super::{Directions, NotForwarding};
-use crate::assessment::Failure;
+use crate::assessment::{Assessment, Failure};
 use crate::evidence::{Ending, Verdict};
 use crate::ids::{GatewayId, PathId, ProbeId, RouteId};
 use crate::policy::{Path, ProbeKind, ProbeRole, Route, Target};
@@ -29,7 +29,11 @@ pub(crate) enum Outbound<'a> {
         /// A required probe sends packets, and these pass.
         others_pass: bool,
     },
-    ConnectionsFail(Failure),
+    ConnectionsFail {
+        failure: Failure,
+        /// A probe of this route gets replies, or another connection that may be its own.
+        others_pass: bool,
+    },
     FullLine,
     BadLine(&'a str),
     Passes,
@@ -77,10 +81,9 @@ impl<'a> Directions<'a> {
 
     /// The verdict `Up` only says that no other path is needed.
     fn of_working_path(&self, route: &Route, path: &'a Path, judged: &'a Judgement) -> Outbound<'a> {
-        let connections = judged.assessed.connections.get(&route.id);
         self.not_forwarded(path)
             .or_else(|| self.lost_advisory_probe(&path.id))
-            .or_else(|| connections?.failure().map(Outbound::ConnectionsFail))
+            .or_else(|| failing_connections(route, judged))
             .or((judged.caveat == Some(Caveat::Full)).then_some(Outbound::FullLine))
             .or_else(|| judged.why_bad().map(|why| Outbound::BadLine(why)))
             .unwrap_or(Outbound::Passes)
@@ -142,4 +145,12 @@ impl<'a> Directions<'a> {
         let rival = preferred.find(|id| **id != path.id && self.may_work(id) && !self.is_withdrawn(id));
         Some(Outbound::Detour(Detour { from, through, is_up: best == Verdict::Up, rival }))
     }
+}
+
+fn failing_connections<'a>(route: &Route, judged: &Judgement) -> Option<Outbound<'a>> {
+    let connections = judged.assessed.connections.get(&route.id)?;
+    let reaches_host = judged.assessed.routes.get(&route.id).is_some_and(Assessment::reaches_host);
+
+    let others_pass = reaches_host || connections.has_replies && connections.silence.is_none();
+    Some(Outbound::ConnectionsFail { failure: connections.failure()?, others_pass })
 }

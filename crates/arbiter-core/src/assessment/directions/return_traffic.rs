@@ -33,7 +33,7 @@ pub(crate) enum ReturnRisk<'a> {
     /// The announcement may not have arrived, and this other path is not `Up`.
     NotYetAnnounced(&'a PathId),
     BgpSessionLost,
-    /// Another gateway has relayed a reply. That does not show that all kinds of packets pass its fault.
+    /// Another gateway with a fault relays the replies, and not all kinds of them are known to pass.
     FaultyPath(&'a Fault),
     /// The route has failed over from a path that is `Up`, and the site may not have noticed. Or to a path that has failed it before.
     NoReplySinceFailover,
@@ -50,6 +50,10 @@ pub(crate) enum ReturnRisk<'a> {
 impl<'a> Directions<'a> {
     /// For a route on a path that is `Up`.
     pub fn return_risk(&self, route: &'a Route, used: &PathId) -> Option<ReturnRisk<'a>> {
+        if self.has_current_proof(route, used) {
+            return self.without_bgp(route, used).or_else(|| self.by_connections(route, used));
+        }
+
         self.dropping_gateway(route)
             .or_else(|| self.awaits_first_reply(route, used).then_some(ReturnRisk::NotYetMeasured))
             .or_else(|| self.without_bfd(route, used))
@@ -58,6 +62,19 @@ impl<'a> Directions<'a> {
             .or_else(|| self.by_connections(route, used))
             .or_else(|| route.paths.iter().find_map(|path| self.bad_line(path)))
             .or_else(|| self.preferred_path(route, used).map(ReturnRisk::OtherPath))
+    }
+
+    /// Whether a host has replied through the path in use since any verdict has changed. That outranks what other paths may do to replies.
+    fn has_current_proof(&self, route: &Route, used: &PathId) -> bool {
+        let Some(Assessment::Passes(Proof {
+            reaches_host: true,
+            in_use_age_ms: Some(age_ms),
+            returns_through: None,
+        })) = self.round_trip(route, used)
+        else {
+            return false;
+        };
+        route.paths.iter().filter_map(|path| self.paths.get(path)).all(|judged| judged.for_ms > *age_ms)
     }
 
     fn dropping_gateway(&self, route: &Route) -> Option<ReturnRisk<'a>> {
@@ -148,7 +165,7 @@ impl<'a> Directions<'a> {
 
     fn by_forwarded_probes(&self, route: &Route, used: &PathId) -> Option<ReturnRisk<'a>> {
         match self.round_trip(route, used)? {
-            Assessment::Passes(Proof { returns_through: Some(other), .. }) => {
+            Assessment::Passes(Proof { returns_through: Some(other), reaches_host: false, .. }) => {
                 self.round_trip(route, other)?.fault().map(ReturnRisk::FaultyPath)
             }
             Assessment::Passes(Proof { reaches_host: false, in_use_age_ms: None, .. })

@@ -3,10 +3,11 @@
 use super::reference;
 use crate::command::{Cause, Operation};
 use crate::evidence::Evidence;
-use crate::fixture::{LONG_MS, route, tunnel};
+use crate::fixture::{LONG_MS, eni, route, set, tunnel};
 use crate::health::Code;
 use crate::rules::proves;
 use crate::select::Hold;
+use crate::stored::LAST_RELEASED_RULES;
 
 fn masquerading(mut evidence: Evidence) -> Evidence {
     evidence.node(1).masquerades_to = Some([10, 10, 3, 10].into());
@@ -55,5 +56,23 @@ fn a_route_stays_with_a_silent_node_while_its_gateway_is_seen_to_forward() {
         let mut evidence = healthy.clone().silent(1, LONG_MS);
         evidence.node(2).link_pings.insert(tunnel(1), is_forwarded);
         assert_eq!(cluster.action_for(1, &evidence), expected, "{is_forwarded}");
+    }
+}
+
+#[test]
+fn lost_pings_through_the_gateway_of_a_silent_node_end_its_grace() {
+    proves("choose.unknown-grace");
+    let (cluster, healthy) = reference();
+    let mut evidence = healthy.silent(1, 5_000);
+    assert_eq!(cluster.action_for(1, &evidence), None);
+
+    evidence.node(2).link_pings.insert(tunnel(1), false);
+    assert_eq!(cluster.action_for(1, &evidence), Some((tunnel(2), Cause::UnknownGrace)));
+
+    for (rules, is_accepted) in [(cluster.state.rules_version, true), (LAST_RELEASED_RULES, false)] {
+        let mut cluster = cluster.clone();
+        cluster.state.rules_version = rules;
+        let leaves = set(1, Some(eni(1)), 2);
+        assert_eq!(cluster.intends(leaves, Cause::UnknownGrace, &evidence).is_ok(), is_accepted, "{rules}");
     }
 }

@@ -1,12 +1,14 @@
 use crate::availability::Period;
-use crate::command::{Applied, Command, Incident, IncidentRecord};
+use crate::command::{Applied, Command, EntryId, Incident, IncidentRecord, Proposal};
 use crate::destination::Destination;
-use crate::fixture::{Cluster, receiver};
+use crate::fixture::{Cluster, receiver, route};
 use crate::health::Severity;
 use crate::ids::LogIndex;
 use crate::policy::ForwardedProbes;
 use crate::policy::ReceiverKind;
 use crate::state::{Event, OPEN_INCIDENTS_MAX};
+use crate::stored::LAST_RELEASED_RULES;
+use crate::time::UnixMs;
 use std::sync::Arc;
 
 fn incident(key: impl ToString, urgency: Severity) -> Incident {
@@ -87,19 +89,42 @@ fn a_receiver_is_told_of_what_is_recorded_after_it_was_added() {
     assert_eq!(told(LogIndex(1))["chat"], new, "it never goes back");
 }
 
+/// That of each route, a minute after the cluster has formed.
+fn unwatched_ms(cluster: &Cluster, began: UnixMs) -> Vec<u64> {
+    let now = began.plus_ms(60_000);
+    let summary = cluster.state.availability_within(Period { from: began, to: now }, now);
+    summary.routes.iter().map(|route| route.unwatched_ms).collect()
+}
+
 #[test]
-fn the_time_of_a_silent_host_is_not_counted_as_available() {
+fn the_time_in_which_a_route_is_unmeasured_is_not_counted_as_available() {
+    let mut cluster = Cluster::formed(&crate::fixture::policy());
+    let began = cluster.state.history.back().unwrap().wall_ms;
+
+    for (unmeasured, at_ms, expected) in
+        [(vec![(route(1), began.plus_ms(10_000))], 15_000, [50_000, 0]), (vec![], 30_000, [20_000, 0])]
+    {
+        let record = IncidentRecord {
+            unmeasured: Some(unmeasured.into_iter().collect()),
+            ..IncidentRecord::default()
+        };
+        let command = Command::Incidents { stamp: cluster.stamp(), record: Box::new(record) };
+        let at = EntryId { index: LogIndex(cluster.state.applied.index.0 + 1), ..cluster.state.applied };
+        cluster.state.apply(at, &Proposal { wall_ms: began.plus_ms(at_ms), command });
+
+        assert_eq!(unwatched_ms(&cluster, began), expected);
+    }
+}
+
+#[test]
+fn the_rules_of_the_last_release_conclude_that_time_from_a_silent_host() {
     let policy = crate::fixture::policy_with(|policy| {
         policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![[10, 10, 3, 10].into()] });
         policy.routes[0].subnets.extend(Destination::parse("172.16.1.0/24"));
     });
     let mut cluster = Cluster::formed(&policy);
+    cluster.state.rules_version = LAST_RELEASED_RULES;
     let began = cluster.state.history.back().unwrap().wall_ms;
-    let unwatched_ms = |cluster: &Cluster| {
-        let now = began.plus_ms(60_000);
-        let summary = cluster.state.availability_within(Period { from: began, to: now }, now);
-        Vec::from_iter(summary.routes.iter().map(|route| route.unwatched_ms))
-    };
 
     let silent = Incident {
         code: "unmeasured".to_owned(),
@@ -108,7 +133,6 @@ fn the_time_of_a_silent_host_is_not_counted_as_available() {
         ..incident("host", Severity::Warning)
     };
     records(&mut cluster, vec![silent], &[]);
-    assert_eq!(unwatched_ms(&cluster), [50_000, 0]);
 
     let record = Box::new(IncidentRecord {
         ended: [("host".to_owned(), String::new())].into(),
@@ -116,5 +140,5 @@ fn the_time_of_a_silent_host_is_not_counted_as_available() {
         ..IncidentRecord::default()
     });
     cluster.applies(Command::Incidents { stamp: cluster.stamp(), record });
-    assert_eq!(unwatched_ms(&cluster), [20_000, 0]);
+    assert_eq!(unwatched_ms(&cluster, began), [20_000, 0]);
 }

@@ -84,7 +84,7 @@ fn an_outage_ends_when_the_path_comes_up_if_the_first_probes_pass() {
         }
         (up_ms, look(&network, Verdict::Up, up_ms))
     });
-    let (up_ms, traffic) = looks.find(|(_, traffic)| !traffic.is_pending).unwrap();
+    let (up_ms, traffic) = looks.find(|(_, traffic)| !traffic.is_blind).unwrap();
 
     assert!(up_ms >= first_turn_ms, "the probes took {up_ms} ms");
     assert_eq!((traffic.flow, traffic.for_ms), (Flow::Flows, up_ms));

@@ -1,222 +1,29 @@
 //! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
 
 mod baseline;
+mod network;
 mod no_host;
 mod silent_node;
+mod statements;
 mod untold_site;
 mod users;
 
-use super::trials::{acts, answered, drain, result};
+use super::trials::{acts, drain, result};
 use crate::command::{Cause, Operation, Outcome, TrialResult};
 use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
-use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, speak_bgp, tunnel};
-use crate::flow::{Flow, FlowInputs, Flows, Seen, Watch, WayBack, sentence};
-use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
+use crate::fixture::{LONG_MS, a_route, eni, route, speak_bgp, tunnel};
+use crate::flow::{Flow, FlowInputs, Watch};
+use crate::forwarded::{Facts, Packet, Sender, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
 use crate::line::LineQuality;
 use crate::plan::next;
 use crate::policy::{ForwardedProbes, Policy, Probe, ProbeKind};
-use crate::probe::ProbeStatus;
-use crate::return_path;
 use crate::rules::proves;
 use crate::time::MonoMs;
-use std::net::Ipv4Addr;
+use network::{Drops, FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, evidence, lose_connections};
 use std::sync::Arc;
-
-const HOST: Ipv4Addr = Ipv4Addr::new(10, 10, 3, 10);
-
-/// Longer than a standby needs to learn its replies.
-const STEADY_MS: u64 = 60_000;
-
-const SHOWN_MS: u64 = 10_000;
-
-/// A packet that is about to reach a stage.
-struct Hop {
-    gateway: u64,
-    route: u64,
-    is_for_host: bool,
-    packet: Packet,
-    stage: Stage,
-}
-
-type Drops = fn(&Hop) -> bool;
-
-/// Each applies to one gateway, and breaks route 1. With each, whether it shows on a standby.
-const FAULTS: [(&str, Drops, bool); 7] = [
-    ("one subnet", |hop| hop.stage == Stage::Forwarded && hop.route == 1, true),
-    ("new connections", |hop| hop.stage == Stage::Forwarded && hop.packet == Packet::Syn, true),
-    ("large packets", |hop| hop.stage == Stage::Forwarded && hop.packet == Packet::FullSize, true),
-    ("replies", |hop| hop.stage == Stage::Delivered && hop.route == 1, true),
-    ("no return route", |hop| hop.stage == Stage::Returned && hop.route == 1, true),
-    ("the line's MTU", |hop| hop.stage == Stage::Returned && hop.packet == Packet::FullSize, true),
-    ("the site's firewall", |hop| hop.stage == Stage::Returned && hop.route == 1 && hop.is_for_host, false),
-];
-
-/// Routes 1 and 3 prefer the first tunnel. Each router answers through its own.
-struct Network {
-    cluster: Cluster,
-    senders: [Sender; 2],
-    now: MonoMs,
-    own_pings: [u64; 2],
-    loses_own_pings: bool,
-    is_congested: bool,
-    /// The gateway through which the host always answers. Otherwise it follows the routes.
-    preferred: Option<u64>,
-    has_firewalls: bool,
-    /// The cluster does not count on the site to follow.
-    is_untold: bool,
-    /// With the time of its silence.
-    silent_node: Option<(u64, u64)>,
-    is_first_tunnel_cut: bool,
-}
-
-impl Network {
-    fn steady() -> Self {
-        Self::with(|_| ())
-    }
-
-    fn with(change: impl FnOnce(&mut Policy)) -> Self {
-        let policy = policy_with(|policy| {
-            change(policy);
-            policy.routes.push(a_route(3, &[1, 2]));
-            policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![HOST] });
-            for (route, third) in policy.routes.iter_mut().zip(1..) {
-                route.subnets.extend(Destination::parse(&format!("172.16.{third}.0/24")));
-            }
-        });
-        let mut network = Self {
-            cluster: Cluster::formed(&policy),
-            senders: [1, 2].map(|node| Sender::new(NodeId(node))),
-            now: MonoMs(0),
-            own_pings: [0; 2],
-            loses_own_pings: false,
-            is_congested: false,
-            preferred: None,
-            has_firewalls: true,
-            is_untold: false,
-            silent_node: None,
-            is_first_tunnel_cut: false,
-        };
-
-        assert_eq!(network.run(STEADY_MS, |_| false), []);
-        network
-    }
-
-    /// Returns the causes of all moves.
-    fn run(&mut self, for_ms: u64, drops: impl Fn(&Hop) -> bool) -> Vec<Cause> {
-        let mut causes = Vec::new();
-        for _ in 0..for_ms / TICK_MS {
-            self.measure(&drops);
-            let mut cluster = self.cluster.clone();
-            causes.extend(acts(&mut cluster, |cluster| self.seen(cluster)));
-            self.cluster = cluster;
-        }
-        causes
-    }
-
-    fn seen(&self, cluster: &Cluster) -> Evidence {
-        let seen = evidence(cluster, &self.senders, self.now);
-        let is_told_otherwise = return_path::can_tell(&cluster.state.policy, &tunnel(1)).is_ok();
-        let seen = if self.is_untold || is_told_otherwise { seen } else { seen.with_follower() };
-        let seen = if self.is_first_tunnel_cut { seen.tunnel_down(1, STEADY_MS) } else { seen };
-        self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
-    }
-
-    /// Like [`Self::run`], but no leader acts.
-    fn measure_for(&mut self, for_ms: u64, drops: impl Fn(&Hop) -> bool) {
-        for _ in 0..for_ms / TICK_MS {
-            self.measure(&drops);
-        }
-    }
-
-    /// One tick passes.
-    fn measure(&mut self, drops: &impl Fn(&Hop) -> bool) {
-        self.now = self.now.plus_ms(TICK_MS);
-        self.cluster.after(TICK_MS);
-        self.own_pings[0] += 10;
-        self.own_pings[1] += if self.loses_own_pings { 1 } else { 10 };
-
-        self.tick(1, drops);
-        self.tick(2, drops);
-    }
-
-    fn sender(&mut self, gateway: u64) -> &mut Sender {
-        &mut self.senders[gateway as usize - 1]
-    }
-
-    fn tick(&mut self, gateway: u64, drops: &impl Fn(&Hop) -> bool) {
-        let status = ProbeStatus {
-            state: if gateway == 1 && self.is_first_tunnel_cut { Verdict::Down } else { Verdict::Up },
-            packets: self.own_pings,
-            congested: self.is_congested,
-            ..ProbeStatus::default()
-        };
-        let own =
-            self.cluster.state.policy.probes.iter().map(|probe| (probe.id.clone(), status.clone())).collect();
-
-        let sender = &mut self.senders[gateway as usize - 1];
-        sender.follow(&self.cluster.state, self.now);
-        for Due { number, packets } in sender.tick(self.now, &own) {
-            packets.iter().for_each(|packet| self.send(gateway, number, packet, drops));
-        }
-    }
-
-    fn send(&mut self, from: u64, number: usize, packet: Packet, drops: &impl Fn(&Hop) -> bool) {
-        let now = self.now;
-        let key = &self.sender(from).keys()[number];
-        let route = u64::from(key.source.octets()[2]);
-        let is_for_host = key.target == HOST;
-        let used = if self.cluster.path_of(route) == tunnel(1) { 1 } else { 2 };
-        let back = if is_for_host { self.preferred.unwrap_or(used) } else { from };
-
-        for (stage, gateway) in [
-            (Stage::Injected, from),
-            (Stage::Forwarded, from),
-            (Stage::Returned, back),
-            (Stage::Delivered, back),
-        ] {
-            if drops(&Hop { gateway, route, is_for_host, packet, stage })
-                || gateway != from && self.has_firewalls
-            {
-                return;
-            }
-            self.sender(gateway).note(Sighting { number, packet, stage }, now);
-        }
-    }
-
-    fn flows(&self, evidence: &Evidence) -> Flows {
-        let (state, paths) = (&self.cluster.state, &self.cluster.plan(evidence).paths);
-        Watch::default().look(&FlowInputs { state, evidence, paths, reports: &[], leads: true }, self.now)
-    }
-
-    fn headline(&self) -> String {
-        let flows = self.flows(&evidence(&self.cluster, &self.senders, self.now));
-        let seen = flows.iter().map(|(route, traffic)| Seen {
-            route: route.as_str(),
-            flow: traffic.flow,
-            is_detour: traffic.is_detour,
-            is_partial: traffic.is_partial,
-            is_measured: traffic.way_back != WayBack::Unchecked,
-            away_on: None,
-        });
-        sentence(&seen.collect::<Vec<_>>())
-    }
-
-    fn alarms(&self, code: Code) -> bool {
-        self.cluster.plan(&evidence(&self.cluster, &self.senders, self.now)).alarms(code)
-    }
-}
-
-fn evidence(cluster: &Cluster, senders: &[Sender; 2], now: MonoMs) -> Evidence {
-    let mut evidence = answered(cluster);
-    for (node, sender) in (1..).zip(senders) {
-        evidence.node(node).forwarded_probes = sender.results().facts_at(now);
-    }
-    evidence
-}
 
 #[test]
 fn a_route_leaves_each_fault_and_stays_away() {
@@ -522,28 +329,14 @@ fn a_host_that_dies_and_returns_at_any_moment_moves_nothing() {
 }
 
 /// Three servers no longer answer a client of route 1.
-fn lose_connections(evidence: &mut Evidence) {
-    let unanswered = |server| Record {
-        pair: Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, server], 443).into() },
-        attempted: Some(1_000),
-        answered: Some(SHOWN_MS),
-        lost: Some(Lost::each_second(5_000, LastSeen::SynLeaving)),
-        was_forwarded: true,
-    };
-    evidence.node(1).connections.records = (1..=3).map(unanswered).collect();
-    for node in [1, 2] {
-        evidence.node(node).connections.sees_all = true;
-    }
-}
-
 #[test]
 fn a_silent_host_and_silent_servers_are_a_fault_of_the_only_path_in_use() {
     for (paths_of_second, expected) in [([1, 2], Some(Cause::Failover)), ([2, 1], None)] {
         let mut network = Network::with(|policy| policy.routes[1] = a_route(2, &paths_of_second));
         assert_eq!(network.run(SHOWN_MS, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
 
-        let causes = acts(&mut network.cluster, |cluster| {
-            let mut seen = evidence(cluster, &network.senders, network.now);
+        let causes = acts(&mut network.cluster.clone(), |cluster| {
+            let mut seen = network.seen(cluster);
             lose_connections(&mut seen);
             seen
         });
@@ -795,8 +588,10 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
             network.measure(&|_| false);
             acts(&mut network.cluster, |cluster| {
                 let mut seen = evidence(cluster, &network.senders, network.now).with_follower();
-                seen.node(1).connections = Sample { sees_all: true, records: vec![before] };
-                seen.node(2).connections = Sample { sees_all: true, records: Vec::from_iter(since) };
+                seen.node(1).connections =
+                    Sample { sees_all: true, records: vec![before], masquerades_to: None };
+                seen.node(2).connections =
+                    Sample { sees_all: true, records: Vec::from_iter(since), masquerades_to: None };
                 seen
             });
         }

@@ -43,7 +43,7 @@ fn replies_to_users_verify_their_own_route() {
     let mut network = without_host();
     let pair = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
     let answered = Record { pair, attempted: Some(0), answered: Some(0), lost: None, was_forwarded: true };
-    let sample = Sample { sees_all: true, records: vec![answered] };
+    let sample = Sample { sees_all: true, records: vec![answered], masquerades_to: None };
     network.cluster.told(drain());
 
     for _ in 0..2 * SHOWN_MS / TICK_MS {

@@ -95,3 +95,14 @@ fn nor_does_it_leave_in_the_moment_in_which_that_node_returns() {
         assert_eq!(network.cluster.action_for(1, &seen), expected);
     }
 }
+
+#[test]
+fn a_route_leaves_a_silent_node_as_soon_as_the_site_does() {
+    proves("choose.unknown-grace");
+    let mut network = Network::steady();
+    network.silent_node = Some((1, SHOWN_MS));
+    assert_eq!(network.run(SHOWN_MS, stays_at_home), []);
+
+    network.preferred = Some(2);
+    assert_eq!(network.run(3_000, |_| false), [Cause::UnknownGrace; 2]);
+}

@@ -81,18 +81,11 @@ fn packets_that_are_lost_through_every_path_move_nothing() {
     }
 }
 
-/// So many that their probes take turns. All are at home on the first tunnel.
-fn with_many_subnets() -> Network {
-    Network::with(|policy| {
-        policy.routes = (1..=12).filter(|n| *n != 3).map(|n| a_route(n, &[1, 2])).collect()
-    })
-}
-
 #[test]
 fn all_routes_leave_a_fault_of_several_subnets_unless_their_own_probes_pass() {
     proves("forwarded.fails-over");
     for (dropped_subnets, moves) in [(12, 12), (2, 2)] {
-        let mut network = with_many_subnets();
+        let mut network = Network::with_many_subnets();
         let drops =
             |hop: &Hop| (hop.gateway, hop.stage) == (1, Stage::Forwarded) && hop.route <= dropped_subnets;
 
@@ -105,7 +98,7 @@ fn all_routes_leave_a_fault_of_several_subnets_unless_their_own_probes_pass() {
 
 #[test]
 fn the_rules_of_the_last_release_refuse_a_failover_for_the_probes_of_others() {
-    let mut network = with_many_subnets();
+    let mut network = Network::with_many_subnets();
     network.measure_for(SHOWN_MS, |hop| (hop.gateway, hop.stage) == (1, Stage::Forwarded) && hop.route > 1);
     let seen = network.seen(&network.cluster);
 
@@ -231,5 +224,31 @@ fn without_forwarded_probes_the_users_show_that_their_replies_have_stayed_at_hom
             is_accepted,
             "{rules}"
         );
+    }
+}
+
+#[test]
+fn a_route_without_replies_returns_before_its_home_path_has_a_result() {
+    proves("choose.rejoins-replies");
+    let mut network = after_a_cut(with_static_return_routes());
+    network.is_first_tunnel_cut = true;
+    network.measure_for(SHOWN_MS, |_| false);
+
+    network.is_first_tunnel_cut = false;
+    let seen = network.seen(&network.cluster).tunnel(1, Verdict::Up, 0);
+    assert_eq!(network.cluster.action_for(1, &seen), Some((tunnel(1), Cause::Failback)));
+}
+
+#[test]
+fn behind_nat_a_route_leaves_only_a_loss_that_the_other_gateway_does_not_have() {
+    proves("choose.behind-nat");
+    for (losing_gateways, moves) in [(&[1][..], true), (&[1, 2], false)] {
+        let mut network = Network { sees_only_gateways: true, ..Network::steady() };
+        network.run(SHOWN_MS, |_| false);
+
+        let drops = |hop: &Hop| losing_gateways.contains(&hop.gateway) && FAULTS[6].1(hop);
+        let mut causes = network.run(STEADY_MS, drops);
+        causes.extend(network.run(SHOWN_MS, |_| false));
+        assert_eq!(causes, Vec::from_iter(moves.then_some(Cause::Failover)), "{losing_gateways:?}");
     }
 }
