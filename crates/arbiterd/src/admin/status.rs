@@ -199,10 +199,14 @@ fn for_route(snapshot: &Snapshot, route: &Route, path: &v1::PathStatus) -> v1::P
     let id = path.id.as_str().into();
     let present = snapshot.state.assignments.get(&route.id);
     let fault = present.and_then(|present| snapshot.plan.fault_beyond(&route.id, &id, &present.path));
-    let hold = snapshot
-        .plan
-        .hold(&route.id, &id)
-        .filter(|hold| matches!(hold, Hold::Degraded(_) | Hold::RepliesLost));
+    let gateway = present.and_then(|present| snapshot.state.policy.path(&present.path)?.gateway.as_ref());
+    let is_drained = gateway.is_some_and(|gateway| snapshot.state.is_drained(gateway));
+    let hold = snapshot.plan.hold(&route.id, &id).filter(|hold| match hold {
+        Hold::Degraded(_) => true,
+        // A failback that waits for the site says nothing against the home path.
+        Hold::RepliesLost => is_drained,
+        _ => false,
+    });
 
     let refusal = fault.map(ToString::to_string).or(hold.map(ToString::to_string));
     v1::PathStatus {
