@@ -6,7 +6,7 @@ use arbiter_control::Snapshot;
 use arbiter_control::next_failure::NextFailure;
 use arbiter_core::availability::{Period, Summary};
 use arbiter_core::command::TrialResult;
-use arbiter_core::flow::Flow;
+use arbiter_core::flow::{Flow, Traffic, WayBack};
 use arbiter_core::ids::{LogIndex, RouteId};
 use arbiter_core::time::UnixMs;
 use std::collections::BTreeSet;
@@ -30,6 +30,8 @@ pub struct Claims {
     pub outages: Vec<Range<u64>>,
     /// For how long the report admits that it may have missed one. `None` if it does not claim to measure the route.
     pub unwatched_ms: Option<u64>,
+    /// What the timeline has last shown.
+    pub shown: Option<(Flow, WayBack)>,
 }
 
 pub struct Listener {
@@ -65,6 +67,14 @@ impl Listener {
                 Flow::Flows if !traffic.is_measured(route) => host_replies.then_some(Said::Unmeasured),
                 Flow::Flows | Flow::Impaired => Some(Said::Flows),
             };
+            let shown = Some((traffic.flow, traffic.way_back));
+            if std::mem::replace(&mut claims.shown, shown) != shown {
+                let Traffic { flow, way_back, for_ms, evidence, .. } = traffic;
+                sim.trace.say(format!(
+                    "status of {}: {flow:?} for {for_ms} ms, {way_back:?}: {evidence}",
+                    route.id
+                ));
+            }
             claims.said.extend(said.map(|said| (now_ms, said)));
 
             let verified = trial.filter(|_| result == Some(TrialResult::Verified));
@@ -82,10 +92,7 @@ impl Listener {
         let Some(snapshot) = leaders_snapshot(sim).await else { return };
         let began = snapshot.wall_ms.0 - sim.trace.now_ms();
         let period = Period { from: UnixMs(began + from_ms), to: snapshot.wall_ms };
-        let ledger = snapshot.state.availability.as_ref();
-        let Summary { routes, outages, .. } = ledger
-            .map(|ledger| ledger.summary(&snapshot.state.policy, period, period.to))
-            .unwrap_or_default();
+        let Summary { routes, outages, .. } = snapshot.state.availability_within(period, period.to);
 
         for (route, claims) in all_subnets(&sim.policy).zip(&mut self.of_subnets) {
             let own = outages.iter().filter(|outage| outage.routes.contains(&route.id));

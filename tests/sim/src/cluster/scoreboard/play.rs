@@ -144,7 +144,16 @@ impl Run {
                 carriers_of(&sim.policy).iter().map(|node| sim.truth.flaw(*node, site).loses_permille);
             Traffic { flaws: flaws.collect(), ..Traffic::default() }
         };
+        let connected: Vec<bool> =
+            self.observer.subnets.iter().map(|subnet| subnet.moment.connects).collect();
         self.observer.look(world, (0..SITES).map(traffic).collect(), now_ms);
+        for (number, (subnet, did_connect)) in (1..).zip(self.observer.subnets.iter().zip(connected)) {
+            if subnet.moment.connects != did_connect {
+                sim.trace
+                    .say(format!("subnet {number} {} connect", if did_connect { "can't" } else { "can" }));
+            }
+        }
+
         if self.routing == Routing::Cluster && now_ms.is_multiple_of(ASK_EVERY_MS) {
             self.listener.ask_status(sim).await;
         }
