@@ -245,7 +245,7 @@ impl Assessor<'_> {
             let failure = if self.has_dropped(seen, lost) && record.was_forwarded {
                 Some(Failure::Dropped(seen.pair))
             } else {
-                self.sees_all_replies(placed.route).then_some(Failure::Unanswered(seen.pair))
+                self.rules_out_unseen_replies(placed.route).then_some(Failure::Unanswered(seen.pair))
             };
             failing.extend(failure.filter(|_| is_since_last_reply).map(|failure| (seen, lost, failure)));
         }
@@ -424,6 +424,14 @@ impl Assessor<'_> {
             |path: &PathId| self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
 
         route.paths.iter().all(|path| is_watched(path) || is_down(path))
+    }
+
+    /// A gateway that is `Down` because nobody hears it may only be cut off, and still deliver replies.
+    fn rules_out_unseen_replies(&self, route: &Route) -> bool {
+        let policy = &self.state.policy;
+        let mut nodes = route.paths.iter().filter_map(|path| policy.node_of_path(path));
+        self.sees_all_replies(route)
+            && nodes.all(|node| freshness(policy, self.evidence, node) == Freshness::Fresh)
     }
 
     /// Whether another server of the destination has answered this client meanwhile. Then the path works for it.

@@ -18,7 +18,7 @@ pub(super) enum Stake {
     Diagnosis = 1,
     /// It tests a standby.
     NextMove = 2,
-    /// Its route uses this path, or prefers it. So the site may reply through it at any moment.
+    /// Its route uses this path, prefers it, or loses packets on another one. So it may carry that route's packets at any moment.
     Traffic = 8,
 }
 
@@ -82,8 +82,9 @@ impl Running {
         self.best = self.best | baseline;
     }
 
-    /// Routes have moved, so the site may change its return routes.
+    /// Routes have moved, so the site may change its return routes. Those that have stayed may have the fault that the others have fled.
     pub fn converge(&mut self, now: MonoMs) {
+        self.question(now);
         if self.has_settled {
             return;
         }
@@ -93,7 +94,6 @@ impl Running {
             self.standby_replies = Packets::NONE;
         }
         self.attempt.iter_mut().for_each(|attempt| attempt.role = Role::Converging);
-        self.question(now);
     }
 
     pub fn question(&mut self, now: MonoMs) {
@@ -198,9 +198,13 @@ impl Running {
         self.has_settled |= role == Role::InUse;
 
         if let Some(last) =
-            self.result.as_ref().filter(|last| role == Role::Converging && adds_nothing(last, reach))
+            self.result.as_mut().filter(|last| role == Role::Converging && adds_nothing(last, reach))
         {
             if last.outcome.reach == reach {
+                // Otherwise each route that leaves a fault would delay the comparison for the next one.
+                if reach == Reach::ALL && last.outcome.role == Role::Standby {
+                    last.checked = began;
+                }
                 self.confirm(now);
             } else {
                 self.doubted.get_or_insert(began);

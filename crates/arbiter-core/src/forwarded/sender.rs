@@ -114,9 +114,10 @@ impl Sender {
         let decides = self.policy.is_probed_host(key.target) || !has_host;
         let is_used = assignment.path == key.path;
         let is_preferred = return_path::preferred_to(route, &assignment.path).contains(&key.path);
+        let is_refuge = self.lost_elsewhere.contains(&key.source);
 
         match (decides, is_used) {
-            (true, _) if is_used || is_preferred => Stake::Traffic,
+            (true, _) if is_used || is_preferred || is_refuge => Stake::Traffic,
             (false, true) => Stake::Diagnosis,
             _ => Stake::NextMove,
         }

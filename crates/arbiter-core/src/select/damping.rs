@@ -238,7 +238,11 @@ impl Move<'_, '_> {
             Site::Untold => true,
             Site::FollowsGroup => return_path::can_tell(policy, here.id()).is_err(),
             Site::FollowsRoute => false,
-            Site::BehindNat => return self.answered().is_some_and(|answered| !answered.differs_from(fault)),
+            Site::BehindNat => {
+                let may_be_of_site = fault.place < Place::Inbound;
+                return may_be_of_site
+                    && self.answered().is_some_and(|answered| !answered.differs_from(fault));
+            }
         };
         if !is_untold || here.rank.place < to.rank.place {
             return false;

@@ -196,7 +196,8 @@ impl Network {
     }
 
     pub fn look(&self, watch: &mut Watch, evidence: &Evidence) -> Flows {
-        let (state, paths) = (&self.cluster.state, &self.cluster.plan(evidence).paths);
+        let state = &self.cluster.state;
+        let paths = &self.cluster.plan(evidence).paths;
         watch.look(&FlowInputs { state, evidence, paths, reports: &[], leads: true }, self.now)
     }
 

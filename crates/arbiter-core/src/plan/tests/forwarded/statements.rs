@@ -79,6 +79,17 @@ fn without_probes_the_silence_of_three_servers_is_an_outage() {
 }
 
 #[test]
+fn a_silence_stops_no_route_if_a_gateway_that_is_cut_off_may_deliver_the_replies() {
+    let mut network = Network::steady();
+    Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = None;
+
+    let mut seen = network.seen(&network.cluster).dead(2, STEADY_MS);
+    lose_connections(&mut seen);
+
+    assert_eq!(network.flows(&seen)[&route(1)].flow, Flow::Unknown);
+}
+
+#[test]
 fn a_silence_stops_no_route_if_it_may_be_another_ones() {
     let mut network = Network::steady();
     let policy = Arc::make_mut(&mut network.cluster.state.policy);
