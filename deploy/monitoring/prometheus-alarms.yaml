@@ -70,7 +70,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}routes avoid a path that is Up, because of a fault or a rollback"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a path is Up, but has a fault or has had a rollback"
           description: "check the gateway's firewall and NAT rules, and the site's return route. With BGP, check the router's import policy, local preference and flap damping. Then test it with `arbiterctl drill ROUTE`"
       - alert: RouteArbiterDetour
         expr: max by (job, subject) (arbiter_alarm_active{code="detour"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))

@@ -86,7 +86,7 @@ codes! {
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
     /// A [planned move](selection.md#trials) to this path was rolled back, or its gateway drops probes. The path is held down: only
     /// a failover takes it. See [my drain was rolled back](troubleshooting.md#my-drain-was-rolled-back-or-refused).
-    PathAvoided = "path-avoided", Warning, "routes avoid a path that is Up, because of a fault or a rollback",
+    PathAvoided = "path-avoided", Warning, "a path is Up, but has a fault or has had a rollback",
         "check the gateway's firewall and NAT rules, and the site's return route. With BGP, check the router's import policy, local \
          preference and flap damping. Then test it with `arbiterctl drill ROUTE`";
     /// The gateway holds its [BFD session](bfd.md#what-a-gateway-signals) down, because its routes use another path, or it is

@@ -129,7 +129,7 @@ fn say_trial(trial: &RouteTrial) -> Span {
     let said = |result| format!("its move from {} to {} {result}", trial.from, trial.to);
     match trial.result() {
         TrialResult::Open => Span::plain(said("is not decided yet")),
-        TrialResult::Verified => Span::plain(said("is verified: traffic flows")),
+        TrialResult::Verified => Span::plain(said("was verified: traffic flowed after it")),
         TrialResult::Unverified => Span::plain(said("is unverified: no probe or connection could tell")),
         TrialResult::RolledBack => Span::new(Style::Warn, said("was rolled back")),
     }
