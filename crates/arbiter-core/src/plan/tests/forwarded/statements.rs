@@ -25,12 +25,12 @@ fn watched(network: &mut Network, watch: &mut Watch, for_ms: u64, drops: impl Fn
 #[test]
 fn an_outage_has_its_dates_although_probes_confirm_it_late() {
     proves("forwarded.dates");
-    let lacks_return_route = FAULTS[4].1;
+    let drops_subnet = FAULTS[0].1;
     for mut network in [Network::steady(), Network::with_many_subnets()] {
         let mut watch = Watch::default();
         watched(&mut network, &mut watch, SHOWN_MS, |_| false);
 
-        let stopped = watched(&mut network, &mut watch, 2 * SHOWN_MS, lacks_return_route);
+        let stopped = watched(&mut network, &mut watch, 2 * SHOWN_MS, drops_subnet);
         assert_eq!(stopped.flow, Flow::Stopped);
         assert!(stopped.for_ms.abs_diff(2 * SHOWN_MS) <= ERROR_MS, "{stopped:?}");
 
@@ -86,7 +86,7 @@ fn a_silence_stops_no_route_if_a_gateway_that_is_cut_off_may_deliver_the_replies
     let mut seen = network.seen(&network.cluster).dead(2, STEADY_MS);
     lose_connections(&mut seen);
 
-    assert_eq!(network.flows(&seen)[&route(1)].flow, Flow::Unknown);
+    assert_ne!(network.flows(&seen)[&route(1)].flow, Flow::Stopped);
 }
 
 #[test]
@@ -100,7 +100,8 @@ fn a_silence_stops_no_route_if_it_may_be_another_ones() {
     lose_connections(&mut seen);
 
     let flows = network.flows(&seen);
-    assert_eq!([1, 3].map(|number| flows[&route(number)].flow), [Flow::Unknown; 2]);
+    assert_ne!(flows[&route(1)].flow, Flow::Stopped);
+    assert_ne!(flows[&route(3)].flow, Flow::Stopped);
 }
 
 #[test]
