@@ -48,7 +48,7 @@ pub(crate) enum Message {
 pub struct OtherProbes {
     /// This node hears a majority.
     pub is_in_touch: bool,
-    /// The sources whose probes lose packets on other gateways.
+    /// The sources whose subnets lose probes of other nodes.
     pub losing_sources: BTreeSet<Ipv4Addr>,
 }
 

@@ -307,7 +307,7 @@ impl Observed {
     }
 
     pub fn losing_sources_of_others(&self) -> BTreeSet<Ipv4Addr> {
-        self.reports_of_others().flat_map(|report| report.forwarded_probes.losing_sources()).collect()
+        self.reports_of_others().flat_map(|report| report.losing_sources(&self.state.policy)).collect()
     }
 
     /// Only a trial needs the whole sample.

@@ -152,7 +152,7 @@ impl Sender {
         }
     }
 
-    /// Takes the sources whose probes lose packets on other gateways. Only a comparison shows whether a move would help them.
+    /// Takes the sources whose subnets lose probes of other nodes. Only a comparison shows whether a move would help them.
     pub fn compare(&mut self, lost_elsewhere: BTreeSet<Ipv4Addr>, now: MonoMs) {
         if !lost_elsewhere.is_subset(&self.lost_elsewhere) {
             self.tunnels.values_mut().for_each(|tunnel| tunnel.question(now));

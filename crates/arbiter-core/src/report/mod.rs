@@ -21,6 +21,7 @@ use crate::follow::Heard;
 use crate::forwarded;
 use crate::ids::{GatewayId, LogIndex, NodeId, PathId, ProbeId, Term};
 use crate::line::LineQuality;
+use crate::policy::{Policy, Probe, Subject};
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -247,6 +248,21 @@ impl Report {
     /// Whether the sender is too slow to lead: its disk, or the processor that its host gives it.
     pub const fn is_slow(&self) -> bool {
         self.disk_slow_ms.is_some() || self.stalled_ms.is_some()
+    }
+
+    /// The sources that stand for the subnets whose packets the sender loses: its forwarded probes, or a route's own probe.
+    pub fn losing_sources<'a>(&'a self, policy: &'a Policy) -> impl Iterator<Item = Ipv4Addr> {
+        let is_lost = |probe: &&Probe| {
+            self.probes.get(&probe.id).is_some_and(|reported| reported.state == Verdict::Down)
+        };
+        let routes = policy.probes.iter().filter(is_lost).filter_map(|probe| match &probe.subject {
+            Subject::Route(id) => policy.route(id),
+            _ => None,
+        });
+
+        routes
+            .flat_map(|route| forwarded::sources(policy, route))
+            .chain(self.forwarded_probes.losing_sources())
     }
 }
 
