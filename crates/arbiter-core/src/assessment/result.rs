@@ -346,10 +346,11 @@ impl Assessments {
     /// The silence that a route's users meet, if it concerns too many servers of this path to be theirs, and the link's own losses can't
     /// explain it.
     pub fn wide_silence(&self, route: &RouteId) -> Option<&Silence> {
-        let own = self.connections.get(route)?;
+        let own = self.connections.get(route).filter(|own| own.is_line_sound)?.silence.as_ref()?;
+
         let silences = self.connections.values().filter_map(|connections| connections.silence.as_ref());
         let servers: BTreeSet<&IpAddr> = silences.flat_map(|silence| &silence.servers).collect();
-        own.silence.as_ref().filter(|_| own.is_line_sound && servers.len() >= SILENT_SERVERS)
+        (servers.len() >= SILENT_SERVERS).then_some(own)
     }
 
     pub fn loses_link_pings(&self) -> bool {

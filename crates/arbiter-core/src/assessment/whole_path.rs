@@ -52,10 +52,9 @@ fn spread(
 
     let mut outdated = Vec::new();
     for (route, keys) in routes.iter().filter(|(route, _)| fault_of(route).is_none()) {
-        let mut results = keys.iter().filter(|key| key.path == *path).map(|key| probes.measured.get(key));
         let is_here = probes.state.assignments.get(&route.id).is_some_and(|at| at.path == *path);
 
-        if results.any(|result| result.is_some_and(|result| result.age_ms > fault.for_ms)) {
+        if probes.results(keys, path).any(|result| result.age_ms > fault.for_ms) {
             outdated.push(route.id.clone());
         } else if is_here && matches!(assessed.routes.get(&route.id), Some(Assessment::Passes(_))) {
             return;

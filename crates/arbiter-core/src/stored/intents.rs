@@ -34,8 +34,8 @@ pub(super) fn apply_of_last_release(
     state.apply_intents(at, wall_ms, batch, is_justified_by_fewer_probes)
 }
 
-/// These rules heed fewer forwarded probes, no connections in a failback, and nothing that shortens `unknown_grace`. Nodes of that release may be in the cluster, and would
-/// refuse a move that needs the others.
+/// These rules heed fewer forwarded probes, no connections in a failback, and nothing that shortens `unknown_grace`. Nodes of that release
+/// may be in the cluster, and would refuse a move that needs the others.
 fn is_justified_by_fewer_probes(
     state: &ClusterState,
     intent: &Intent,
