@@ -238,8 +238,6 @@ pub struct TunnelConfig {
     pub shared: Option<SharedTunnel>,
     /// What the peer sends back through the tunnel.
     pub returns: Vec<ReturnRoute>,
-    /// The address on the link of the gateway that sends pings through this tunnel. The peer must answer them through it.
-    pub pinged_from: Option<Ipv4Addr>,
     /// The peer's BGP neighbours within the site.
     pub peer_neighbors: BTreeSet<IpAddr>,
     pub bgp: Option<TunnelBgp>,

@@ -245,16 +245,3 @@ fn a_shared_tunnel_has_two_gateways_that_do_not_open_it_and_one_peer() {
         assert!(!files["gateway/usr/local/lib/ipsec1-watch.sh"].text.contains("--initiate"));
     }
 }
-
-#[test]
-fn with_detours_each_router_answers_the_other_gateway_through_its_tunnel() {
-    let tunnels = both(&format!("{SECOND}\n[detour]\n"));
-    for (tunnel, sender) in tunnels.iter().zip(["169.254.74.2", "169.254.74.1"]) {
-        let has_route = |end| render(tunnel, end, &secret()).iter().any(|file| file.text.contains(sender));
-        assert_eq!(
-            [End::StrongSwan, End::Cisco, End::Gateway].map(has_route),
-            [true, true, false],
-            "{sender}"
-        );
-    }
-}

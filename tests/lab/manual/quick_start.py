@@ -165,6 +165,10 @@ def next_steps(site: Installation, page: Section):
         for unit in "arbiterd", "arbiterd-inject", "arbiterd-policy.path", "detour":
             expect(f"{unit} runs on {gateway}", is_active(site, gateway, unit), True)
 
+    # The routers know nothing of the link.
+    for gateway, other_router in zip(GATEWAYS, ["169.254.200.1", "169.254.100.1"], strict=True):
+        site.run(gateway, f"ping -c 1 -w 20 -I detour {other_router}")
+
 
 @procedure(Group.QUICK, "quick-start#Uninstall", is_last=True)
 def uninstall(site: Installation, page: Section):

@@ -20,8 +20,6 @@ impl Document {
         for tunnel in &mut all {
             tunnel.secret = folder.join(&tunnel.secret);
             tunnel.bgp = bgp::of_tunnel(tunnel, &self.policy, folder);
-            tunnel.pinged_from =
-                self.detour.and_then(|config| detour::pinged_from(&config, &self.policy, tunnel));
         }
         let copy = |tunnel| tunnels::for_other_gateway(tunnel, &self.policy, &self.nodes);
         let copies: Vec<_> = all.iter().filter_map(copy).collect();

@@ -6,7 +6,7 @@ use crate::reader::Table;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::Policy;
 use ipnet::Ipv4Net;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 keys! {
     /// Lets a gateway whose own tunnel fails send its packets through another gateway, until the routes have moved. Without this section it
@@ -76,12 +76,4 @@ pub(super) fn links(detour: &DetourConfig, policy: &Policy, tunnels: Vec<TunnelC
         }));
     }
     links
-}
-
-/// The address of the gateway that sends pings through this tunnel. IPsec policies would not select them.
-pub(super) fn pinged_from(detour: &DetourConfig, policy: &Policy, tunnel: &TunnelConfig) -> Option<Ipv4Addr> {
-    let path = policy.path(&tunnel.path).filter(|_| tunnel.shared.is_none() && !tunnel.policy_based)?;
-    let is_sender =
-        |node| policy.next_gateway(node).is_some_and(|next| path.gateway.as_ref() == Some(&next.id));
-    detour.address(policy.gateways.iter().map(|gateway| gateway.node).find(|node| is_sender(*node))?)
 }

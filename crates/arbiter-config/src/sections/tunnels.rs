@@ -165,7 +165,6 @@ fn tunnel(table: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Op
         legacy,
         policy_based,
         returns: Vec::new(),
-        pinged_from: None,
         peer_neighbors,
         bgp: None,
     })

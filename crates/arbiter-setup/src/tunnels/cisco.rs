@@ -125,12 +125,6 @@ fn interface(tunnel: &Tunnel) -> String {
     let Tunnel { name, gateway, peer, if_id, mtu, .. } = tunnel;
     let (inside, mask) = (peer.inside.addr(), peer.inside.netmask());
     let (source, destination, mss) = (peer.private.unwrap_or(peer.public), gateway.public, tunnel.mss());
-    let pinged = tunnel.pinged_from.map_or_else(String::new, |sender| {
-        format!(
-            "! Another gateway pings this router through the tunnel, to see that its gateway forwards.\n\
-             ip route {sender} 255.255.255.255 Tunnel{if_id}\n"
-        )
-    });
     format!(
         "\
 interface Tunnel{if_id}
@@ -142,7 +136,7 @@ interface Tunnel{if_id}
  tunnel destination {destination}
  tunnel mode ipsec ipv4
  tunnel protection ipsec profile {name}
-{pinged}"
+"
     )
 }
 

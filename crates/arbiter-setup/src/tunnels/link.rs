@@ -77,6 +77,7 @@ fn script(link: &Link) -> String {
     let senders = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let rules = rules(tunnels);
     let network = inside.trunc();
+    let lending = lending(network, tunnels);
     let through_next = next.map_or_else(String::new, |next| {
         format!(
             "# arbiterd pings the routers of the next gateway through that gateway, to see that it forwards. No other packet takes this route.\n\
@@ -123,8 +124,36 @@ rule 4 to {network} lookup main
 # for everything would make the reverse path filter drop what leaves over the link.
 {rules}# All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
 rule 7 not iif lo lookup {DETOURS}
-{userland}true
+{lending}{userland}true
 "
+    )
+}
+
+/// No router has a route to the link, so another gateway's pings enter a tunnel with that tunnel's address. Masquerading would do the same,
+/// but make the kernel track each connection of the users.
+fn lending(network: Ipv4Net, tunnels: &[(Option<String>, Vec<Ipv4Net>)]) -> String {
+    let interfaces = tunnels.iter().filter_map(|(interface, _)| interface.as_ref());
+    let lent: String = interfaces.map(|interface| format!("lend {interface}\n")).collect();
+    if lent.is_empty() {
+        return lent;
+    }
+
+    format!(
+        r#"# The pings of another gateway borrow the address of the tunnel, so the router needs no route to the link.
+nft list chain ip {LINK} lend >/dev/null 2>&1 || nft 'table ip {LINK} {{
+    map addresses {{ type ifname : ipv4_addr; }}
+    map pings {{ typeof ip daddr . icmp id . icmp sequence : ip saddr; flags dynamic; timeout 5s; size 4096; }}
+    chain lend {{
+        type filter hook postrouting priority srcnat + 1;
+        ip saddr {network} icmp type echo-request oifname != "{LINK}" update @pings {{ ip daddr . icmp id . icmp sequence : ip saddr }} ip saddr set oifname map @addresses;
+    }}
+    chain hand_back {{
+        type filter hook prerouting priority raw;
+        icmp type echo-reply ip daddr set ip saddr . icmp id . icmp sequence map @pings;
+    }}
+}}'
+lend() {{ ip -4 -o address show dev "$1" 2>/dev/null | sed "s/.* inet \([0-9.]*\).*/add element ip {LINK} addresses {{ \"$1\" : \1 }}/;q" | nft -f -; }}
+{lent}"#
     )
 }
 

@@ -80,13 +80,7 @@ fn interface_unit(host: &Host<'_>) -> String {
     let route = |network: &Ipv4Net| {
         format!("ExecStart=ip route replace {network} dev {interface} scope link metric {metric}\n")
     };
-    let mut routes: String = host.other.networks.iter().map(route).collect();
-    if let Some(sender) = host.tunnel.pinged_from.filter(|_| !host.initiates) {
-        routes += &format!(
-            "# Another gateway pings this host through the tunnel, to see that its gateway forwards.\n\
-             ExecStart=ip route replace {sender}/32 dev {interface} scope link metric {metric}\n"
-        );
-    }
+    let routes: String = host.other.networks.iter().map(route).collect();
     unit(
         host,
         &format!("Network interface {interface} of the tunnel {name}"),

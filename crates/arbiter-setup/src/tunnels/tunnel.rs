@@ -25,8 +25,6 @@ pub struct Tunnel {
     pub shared: Option<SharedTunnel>,
     /// What the peer sends back through it.
     pub returns: Vec<ReturnRoute>,
-    /// The address on the link of the gateway that sends pings through it.
-    pub pinged_from: Option<Ipv4Addr>,
     pub bgp: Option<Peering>,
 }
 
@@ -113,7 +111,6 @@ impl From<&TunnelConfig> for Tunnel {
             name: TunnelName::of(config.shared.as_ref().map_or(config.path.as_str(), |it| &it.connection)),
             shared: config.shared.clone(),
             returns: config.returns.clone(),
-            pinged_from: config.pinged_from,
             bgp: config.bgp.clone().map(|session| Peering {
                 session,
                 password: None,

@@ -76,7 +76,6 @@ fn tunnel(side: &Side, ikev1: bool) -> anyhow::Result<Tunnel> {
         policy_based: true,
         shared: None,
         returns: Vec::new(),
-        pinged_from: None,
         bgp: None,
     })
 }

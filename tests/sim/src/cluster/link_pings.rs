@@ -27,9 +27,6 @@ const FALL: u32 = 3;
 /// A round has up to so many packets: a burst follows each loss.
 const BURST: usize = 4;
 
-/// In so many of a thousand runs, the routers have a route back to the link.
-const ROUTED_BACK: u64 = 750;
-
 struct Ping {
     probe: Probe,
     status: ProbeStatus,
@@ -67,7 +64,6 @@ impl LinkPings {
     }
 
     pub async fn send(&self, sim: &Sim, node: NodeId) {
-        let is_routed_back = Random::new(sim.seed, 23).chance(ROUTED_BACK);
         let (mut random, next) = (Random::new(sim.seed, 4_000_000 + node.0), sim.next_gateway(node));
         for passed_ms in (1..).map(|ticks| ticks * TICK_MS) {
             tokio::time::sleep(Duration::from_millis(TICK_MS)).await;
@@ -83,7 +79,9 @@ impl LinkPings {
                             let part = Probe { target, other_targets: Vec::new(), ..ping.probe.clone() };
                             passes(sim, next, &part, &mut random)
                         };
-                        is_routed_back && reaches(sim, node, next) && ping.probe.targets().any(is_answered)
+                        sim.lends_addresses
+                            && reaches(sim, node, next)
+                            && ping.probe.targets().any(is_answered)
                     }
                 };
                 if ping.note(MonoMs(now_ms), is_answered) {

@@ -80,6 +80,7 @@ pub struct Sim {
     pub commit_faults: CommitFaults,
     /// `None` if the gateways make no detours.
     pub link: Option<LinkSetup>,
+    pub lends_addresses: bool,
     /// `None` if the tunnels have none.
     pub counters: Option<Counters>,
     /// `None` unless the run has an everyday network.
@@ -130,7 +131,7 @@ impl Sim {
         policy: Policy,
         surroundings: Surroundings,
     ) -> Arc<Self> {
-        let Surroundings { lines, link, counters } = surroundings;
+        let Surroundings { lines, link, lends_addresses, counters } = surroundings;
         let trace = cloud.trace.clone();
         let mut random = Random::new(seed, 3);
         let policy = Arc::new(policy);
@@ -142,6 +143,7 @@ impl Sim {
             cloud,
             commit_faults: CommitFaults::new(trace.clone()),
             link,
+            lends_addresses,
             counters,
             filters: Filters::default(),
             lines,

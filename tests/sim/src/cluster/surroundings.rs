@@ -11,16 +11,26 @@ use super::{detours, follower, shared_tunnel};
 use arbiter_core::policy::Policy;
 use std::sync::Arc;
 
+/// In so many of a thousand runs. The others have policy-based tunnels, or a link that was set up by hand.
+const LENDS_ADDRESSES: u64 = 750;
+
 /// [`Sim`] describes the fields.
 pub struct Surroundings {
     pub lines: Option<Lines>,
     pub link: Option<LinkSetup>,
+    /// The pings over the link get the address of the tunnel that they enter. No router would answer them otherwise.
+    pub lends_addresses: bool,
     pub counters: Option<Counters>,
 }
 
 impl Surroundings {
     pub fn draw(seed: u64, policy: &Policy, lines: Option<Lines>) -> Self {
-        Self { lines, link: detours::draw(seed, policy), counters: Counters::draw(seed, policy) }
+        Self {
+            lines,
+            link: detours::draw(seed, policy),
+            lends_addresses: Random::new(seed, 23).chance(LENDS_ADDRESSES),
+            counters: Counters::draw(seed, policy),
+        }
     }
 }
 

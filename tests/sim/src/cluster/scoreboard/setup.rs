@@ -95,6 +95,7 @@ impl Setup {
         Surroundings {
             lines: Some(self.lines(self.site())),
             link: self.has_detours.then_some(link),
+            lends_addresses: true,
             counters: Some(counters),
         }
     }
@@ -105,7 +106,7 @@ impl Setup {
         if site.speaks_bgp() {
             site = Site { routers: Routers::SpeakBfd, has_sessions: true, bgp_networks: [].into(), ..site };
         }
-        Surroundings { lines: Some(self.lines(site)), link: None, counters: None }
+        Surroundings { lines: Some(self.lines(site)), link: None, lends_addresses: false, counters: None }
     }
 
     fn lines(&self, site: Site) -> Lines {

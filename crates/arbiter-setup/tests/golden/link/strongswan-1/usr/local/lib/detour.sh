@@ -34,4 +34,19 @@ rule 5 iif detour to 10.10.0.0/16 lookup 7401
 rule 6 iif detour to 10.10.0.0/16 unreachable
 # All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
 rule 7 not iif lo lookup 7400
+# The pings of another gateway borrow the address of the tunnel, so the router needs no route to the link.
+nft list chain ip detour lend >/dev/null 2>&1 || nft 'table ip detour {
+    map addresses { type ifname : ipv4_addr; }
+    map pings { typeof ip daddr . icmp id . icmp sequence : ip saddr; flags dynamic; timeout 5s; size 4096; }
+    chain lend {
+        type filter hook postrouting priority srcnat + 1;
+        ip saddr 169.254.74.0/24 icmp type echo-request oifname != "detour" update @pings { ip daddr . icmp id . icmp sequence : ip saddr } ip saddr set oifname map @addresses;
+    }
+    chain hand_back {
+        type filter hook prerouting priority raw;
+        icmp type echo-reply ip daddr set ip saddr . icmp id . icmp sequence map @pings;
+    }
+}'
+lend() { ip -4 -o address show dev "$1" 2>/dev/null | sed "s/.* inet \([0-9.]*\).*/add element ip detour addresses { \"$1\" : \1 }/;q" | nft -f -; }
+lend ipsec1
 true
