@@ -218,7 +218,7 @@ resource "aws_ssm_parameter" "configuration" {
     Subnets           = length(var.subnets_1) == 0 ? "" : "\nsubnets = [\"${join("\", \"", local.subnets_1)}\"]"
     Neighbor          = try(local.neighbors[0], "")
     Bgp               = var.asn == "" ? "" : "\n[bgp]\nasn = ${var.asn}\npeer_asn = ${var.peer_asn}\n"
-    Forwarded         = local.one_tunnel ? "" : "\n#if-known [forwarded_probes]${local.probed_hosts}\n"
+    Forwarded         = "\n#if-known [forwarded_probes]${local.probed_hosts}\n"
     Detour            = local.has_link ? "\n[detour]" : ""
     Zone1             = data.aws_subnet.of["gateway-1"].availability_zone
     Zone2             = data.aws_subnet.of["gateway-2"].availability_zone

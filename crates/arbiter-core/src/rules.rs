@@ -590,6 +590,8 @@ rules! {
         "A planned move is verified only by forwarded probes to a host, the route's own probe or its users' connections, well after the move. Otherwise it is unverified."
     "trial.rolls-back":
         "A planned move after which probes or connection attempts fail is rolled back, with all routes without a probe that have made the same move."
+    "trial.first-users":
+        "A move that an operator has asked for, and that was kept without evidence, is rolled back if the route's first users fail."
     "trial.fails-before-move":
         "No planned move goes to a gateway that has ceased to forward the pings of another one. Its routes leave if their answers can."
     "trial.avoids-failed-path":

@@ -10,6 +10,10 @@ impl Assessor<'_> {
         if delivered.is_empty() {
             return Comparison::Differs;
         }
+        if self.policy.address_of(&lost.key.path).is_some() {
+            // Both of its paths have the same tunnel.
+            return Comparison::Alike;
+        }
 
         let others: Vec<&Measurement> = self.on_other_paths(route, lost).collect();
         let mut answered = others.iter().filter(|other| !other.outcome.reach.delivered.is_empty());
@@ -53,8 +57,11 @@ impl Assessor<'_> {
             return false;
         }
 
-        let has_just_returned =
-            |other: &Measurement| !other.outcome.reach.delivered.is_empty() && other.for_ms <= lost.age_ms;
-        !self.is_answered_elsewhere(lost) || self.probes_to(lost.key.target).any(has_just_returned)
+        // Probes take turns, so one that has replies before and after may have missed the whole outage.
+        let is_within_loss = |other: &Measurement| (lost.age_ms + 1..lost.for_ms).contains(&other.age_ms);
+        !self.probes_to(lost.key.target).any(|other| {
+            is_within_loss(other)
+                && lost.outcome.reach.delivered.loss(other.outcome.reach.delivered).is_some()
+        })
     }
 }

@@ -1,6 +1,6 @@
 //! What the users' connection attempts say about each route on the path that it uses. A reply counts whichever gateway delivers it.
 
-use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, Silence};
+use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, NewerReply, Silence};
 use crate::command::Cause;
 use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
 use crate::destination::Destination;
@@ -11,7 +11,7 @@ use crate::policy::{Policy, Route};
 use crate::return_path::{Site, Sites};
 use crate::state::{Assignment, ClusterState, Trial};
 use crate::time::LogMs;
-use crate::verdict::route::SETTLES_MS;
+use crate::verdict::route::{SETTLES_MS, may_forward_unseen};
 use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -21,6 +21,7 @@ pub(super) fn add(
     state: &ClusterState,
     evidence: &Evidence,
     paths: &BTreeMap<PathId, Judgement>,
+    sites: &Sites<'_>,
     now: LogMs,
 ) {
     let may_be_undone = |it: &Assignment| it.cause == Some(Cause::UnknownGrace) || it.has_left_a_loss();
@@ -31,12 +32,11 @@ pub(super) fn add(
     }
 
     let pairs = merge(&state.policy, evidence);
-    let sites = Sites::of(&state.policy, evidence);
     for (path, judged) in paths.iter().filter(|(_, judged)| judged.verdict == Verdict::Up) {
         let Some(node) = state.policy.node_of_path(path) else { continue };
         let routes = routes_on(state, path, now);
         let moved_ms = routes.first().map_or(0, |newest| newest.arrived_ms).min(judged.for_ms);
-        let may_follow = routes.first().is_some_and(|newest| may_site_follow(state, &sites, newest));
+        let may_follow = routes.first().is_some_and(|newest| may_site_follow(state, sites, newest));
         let losses_count_ms = moved_ms.saturating_sub(if may_follow { SETTLES_MS } else { 0 });
 
         let assessor = Assessor {
@@ -53,7 +53,11 @@ pub(super) fn add(
         };
         let assessed =
             assessor.routes.iter().map(|placed| (placed.route.id.clone(), assessor.of_route(placed)));
-        all.entry(path.clone()).or_default().connections.extend(assessed);
+        let of_path = all.entry(path.clone()).or_default();
+        of_path.connections.extend(assessed);
+
+        let silences = of_path.connections.values().filter_map(|connections| connections.silence.as_ref());
+        of_path.silent_servers = silences.flat_map(|silence| &silence.servers).collect::<BTreeSet<_>>().len();
     }
 }
 
@@ -95,6 +99,12 @@ impl Seen<'_> {
     /// Whether no gateway has seen a reply to an attempt of this age. Their readings of one moment differ by less than a retransmission.
     const fn is_unanswered(&self, attempted_ms: u64) -> bool {
         attempted_ms.saturating_add(RETRANSMITTED_MS) <= self.answered_ms
+    }
+
+    /// For how long its attempts through this gateway have had no reply.
+    fn failing_ms(&self, node: NodeId) -> Option<u64> {
+        let lost = self.records.get(&node)?.lost.filter(|lost| lost.last < RECENT_MS)?;
+        self.is_unanswered(lost.last).then(|| lost.first.min(self.answered_ms))
     }
 
     /// Whether two attempts in a row have had no reply. One gateway's losses include those whose replies another one has delivered.
@@ -166,7 +176,7 @@ fn routes_on<'a>(state: &'a ClusterState, path: &PathId, now: LogMs) -> Vec<Plac
     let placed = |route: &'a Route| {
         let assignment = state.assignments.get(&route.id).filter(|assignment| assignment.path == *path)?;
         let mover = state.policy.moves_with(route).unwrap_or(route);
-        let trial = state.assignments.get(&mover.id).and_then(Assignment::open_trial);
+        let trial = state.assignments.get(&mover.id).and_then(Assignment::undoable_trial);
         let arrived = assignment.called().max(trial.and_then(|trial| trial.arrived).unwrap_or_default());
 
         let has_subnets = !state.policy.subnets_of(route).is_empty();
@@ -208,6 +218,7 @@ impl Assessor<'_> {
             is_line_sound: self.paths.get(self.path).is_some_and(Judgement::is_sound),
             awaits_busy_pair: pairs.iter().any(|seen| self.is_awaited(placed, seen)),
             silence: self.silence(placed, &pairs),
+            newer_reply: self.newer_reply(placed, &pairs),
             ..Connections::default()
         };
 
@@ -233,8 +244,21 @@ impl Assessor<'_> {
         connections
     }
 
-    fn silence(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> Option<Silence> {
+    fn newer_reply(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> NewerReply {
         let attempted = self.outbound_attempts(placed, pairs);
+        let failing_ms = pairs.iter().filter_map(|seen| seen.failing_ms(self.node)).fold(RECENT_MS, u64::min);
+
+        let answered = attempted.iter().filter(|(seen, _)| seen.answered_ms < failing_ms);
+        let replies = answered.map(|(seen, _)| match self.belongs_to(placed, seen) {
+            true => NewerReply::Own,
+            false => NewerReply::MaybeOwn,
+        });
+        replies.max().unwrap_or_default()
+    }
+
+    fn silence(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> Option<Silence> {
+        let mut attempted = self.outbound_attempts(placed, pairs);
+        attempted.retain(|(seen, _)| self.belongs_to(placed, seen));
         let replied_ms = attempted.iter().map(|(seen, _)| seen.answered_ms).min()?;
 
         let mut failing = Vec::new();
@@ -262,7 +286,7 @@ impl Assessor<'_> {
         (!servers.is_empty()).then_some(Silence { failure, servers, for_ms, age_ms: newest.last })
     }
 
-    /// The route's pairs whose clients have last tried this gateway, since the route has come.
+    /// The pairs whose clients have last tried this gateway, since the route has come.
     fn outbound_attempts<'p>(
         &self,
         placed: &Placed<'_>,
@@ -279,8 +303,7 @@ impl Assessor<'_> {
             (!has_left).then_some((*seen, **record))
         };
 
-        let own = pairs.iter().filter(|seen| !seen.is_inbound && self.belongs_to(placed, seen));
-        own.filter_map(attempted_here).collect()
+        pairs.iter().filter(|seen| !seen.is_inbound).filter_map(attempted_here).collect()
     }
 
     /// Without `subnets`, a route stands for those that have sent their packets through another gateway before.
@@ -426,12 +449,11 @@ impl Assessor<'_> {
         route.paths.iter().all(|path| is_watched(path) || is_down(path))
     }
 
-    /// A gateway that is `Down` because nobody hears it may only be cut off, and still deliver replies.
+    /// The same, but a gateway may be `Down` only because nobody hears it.
     fn rules_out_unseen_replies(&self, route: &Route) -> bool {
         let policy = &self.state.policy;
         let mut nodes = route.paths.iter().filter_map(|path| policy.node_of_path(path));
-        self.sees_all_replies(route)
-            && nodes.all(|node| freshness(policy, self.evidence, node) == Freshness::Fresh)
+        self.sees_all_replies(route) && !nodes.any(|node| may_forward_unseen(policy, self.evidence, node))
     }
 
     /// Whether another server of the destination has answered this client meanwhile. Then the path works for it.

@@ -10,7 +10,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
 use crate::state::ClusterState;
-use crate::verdict::route::SITE_FOLLOWS_MS;
+use crate::verdict::route::{SITE_FOLLOWS_MS, may_forward_unseen};
 use crate::verdict::{Caveat, Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -238,9 +238,11 @@ impl<'a> Assessor<'a> {
         self.oldest_ms.get(path).copied().unwrap_or(0) + 2 * INTERVAL_MS
     }
 
-    /// Whether a reply would have been seen on each path that could carry it.
+    /// Whether a reply would have been seen on each path that could carry it. The standby of an address has no tunnel.
     fn sees_all_replies(&self, route: &Route, result: &Measurement) -> bool {
-        route.paths.iter().filter(|path| **path != result.key.path).all(|path| {
+        let could_carry =
+            |path: &&PathId| **path != result.key.path && self.policy.address_of(path).is_none();
+        route.paths.iter().filter(could_carry).all(|path| {
             let is_down = self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
             is_down || self.heard_gateway(path).is_some_and(|facts| has_watched_for(facts, result.age_ms))
         })
@@ -298,15 +300,28 @@ impl<'a> Assessor<'a> {
 
     /// Whether each result was repeated after the other had begun. So no change of the host explains the difference.
     fn overlap(&self, lost: &Measurement, answered: &Measurement) -> bool {
-        // If another gateway delivered the replies, the sender does not know when they ceased.
-        let relayed = self.evidence.nodes.values().flat_map(|facts| &facts.forwarded_probes.relayed);
-        let relayed_ms = relayed.filter(|reply| reply.key == lost.key).map(|reply| reply.age_ms).min();
-        let lost_ms = match relayed_ms {
+        // If another gateway delivered the replies, they have ceased within a round of its last one.
+        let lost_ms = match self.last_relayed_ms(&lost.key) {
             Some(ms) if ms < lost.age_ms.saturating_add(SITE_FOLLOWS_MS) && ms < lost.for_ms => 0,
-            Some(ms) if ms < lost.for_ms => lost.age_ms,
+            Some(ms) if ms < lost.for_ms => lost.age_ms.max(ms.saturating_sub(self.round_ms(&lost.key.path))),
             _ => lost.for_ms,
         };
         answered.age_ms < lost_ms && lost.age_ms < answered.for_ms
+    }
+
+    /// The age of the newest reply that another gateway has delivered. One that is cut off may still do so.
+    fn last_relayed_ms(&self, key: &ProbeKey) -> Option<u64> {
+        let mut ages_ms = Vec::new();
+        for (node, facts) in &self.evidence.nodes {
+            let Some(reply) = facts.forwarded_probes.relayed.iter().find(|reply| reply.key == *key) else {
+                continue;
+            };
+            if may_forward_unseen(self.policy, self.evidence, *node) {
+                return Some(0);
+            }
+            ages_ms.push(reply.age_ms.saturating_add(facts.age_ms.unwrap_or(0)));
+        }
+        ages_ms.into_iter().min()
     }
 
     /// A standby may have had its replies only because another path was away.

@@ -23,9 +23,9 @@ mod silent_node;
 mod silent_site;
 mod whole_path;
 
-pub use assess::assess;
+pub(crate) use assess::assess;
 pub(crate) use result::FIRST_RESULTS_MS;
 pub use result::{
-    Answered, Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Replies,
-    Silence, Source, Suspicion,
+    Answered, Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, NewerReply, Place, Proof,
+    Replies, Silence, Source, Suspicion,
 };

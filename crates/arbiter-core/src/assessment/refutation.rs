@@ -3,7 +3,9 @@
 use super::forwarded_probes::Assessor;
 use super::result::{Assessment, Proof};
 use crate::connections::{RECENT_MS, Record};
+use crate::destination::Destination;
 use crate::forwarded::{Loss, Measurement};
+use crate::ids::PathId;
 use crate::policy::Route;
 
 impl Assessor<'_> {
@@ -13,7 +15,10 @@ impl Assessor<'_> {
             return assessment;
         };
 
-        match self.last_handshake_ms(route, result) {
+        let mut subnets = self.policy.subnets_of(route).iter();
+        let subnet = subnets.find(|subnet| subnet.contains(result.key.source.into()));
+
+        match subnet.and_then(|subnet| self.last_handshake_ms(route, subnet, &result.key.path)) {
             Some(age_ms) if age_ms < fault.for_ms.min(RECENT_MS) => Assessment::Passes(Proof {
                 reaches_host: true,
                 in_use_age_ms: Some(age_ms),
@@ -23,16 +28,14 @@ impl Assessor<'_> {
         }
     }
 
-    /// When a connection from the probe's subnet to the route's destination was last opened through the probe's gateway, in both
-    /// directions. `None` if a later attempt has had no reply.
-    fn last_handshake_ms(&self, route: &Route, result: &Measurement) -> Option<u64> {
-        let subnets = self.policy.subnets_of(route);
-        let subnet = subnets.iter().find(|subnet| subnet.contains(result.key.source.into()))?;
+    /// When a connection from a subnet to the route's destination was last opened through the gateway of a path, in both directions. `None`
+    /// if a later attempt has had no reply.
+    pub fn last_handshake_ms(&self, route: &Route, subnet: &Destination, path: &PathId) -> Option<u64> {
         let network = route.network()?;
         let is_alike = |record: &&Record<u64>| {
             subnet.contains(record.pair.client) && record.pair.destination(self.policy) == Some(&network)
         };
-        let records = self.heard_gateway(&result.key.path)?.connections.records.iter().filter(is_alike);
+        let records = self.heard_gateway(path)?.connections.records.iter().filter(is_alike);
 
         let answered_ms =
             records.clone().filter_map(|record| Some(record.attempted?.max(record.answered?))).min()?;

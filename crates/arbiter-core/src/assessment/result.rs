@@ -232,6 +232,7 @@ pub struct Connections {
     pub are_verified: bool,
     /// One has had no reply.
     pub has_losses: bool,
+    pub newer_reply: NewerReply,
     /// They go on, and none has shown a packet from the site since the route came. A gateway whose node is silent may deliver those.
     pub lack_return_traffic: bool,
     /// A pair that was in use just before the route's trial has yet to be answered here.
@@ -244,6 +245,16 @@ pub struct Connections {
     pub is_line_sound: bool,
     pub asymmetry: Option<Asymmetry>,
     pub silence: Option<Silence>,
+}
+
+/// Whether any attempt has had a reply since the last loss has begun.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NewerReply {
+    #[default]
+    None,
+    /// Without `subnets`, it may be that of another route on the same path.
+    MaybeOwn,
+    Own,
 }
 
 /// The clients of a route keep trying servers that have replied before, and no server replies any more.
@@ -298,11 +309,13 @@ pub struct Assessments {
     /// Only for a path that is `Up`. A route that no probe stands for has none.
     pub routes: BTreeMap<RouteId, Assessment>,
     pub connections: BTreeMap<RouteId, Connections>,
+    /// How many different servers their silences have.
+    pub silent_servers: usize,
     pub suspicions: BTreeMap<RouteId, Suspicion>,
     /// The routes whose own probe is still lost, and was no better on another path.
     pub lost_anyway: BTreeSet<RouteId>,
-    /// The routes whose own probe has a host that the forwarded probes have lost on other paths, too, or have yet to ask.
-    pub host_is_silent: BTreeSet<RouteId>,
+    /// The routes whose own probe is lost, while the forwarded probes to the same host have not shown that it lives.
+    pub host_may_be_dead: BTreeSet<RouteId>,
     /// If it has routes with a probe of their own: whether all these have had answers within the last seconds.
     pub carries: Option<bool>,
     /// Its node is silent, and the site still sends the return traffic of these routes through it.
@@ -317,9 +330,10 @@ impl Assessments {
     pub const NONE: Self = Self {
         routes: BTreeMap::new(),
         connections: BTreeMap::new(),
+        silent_servers: 0,
         suspicions: BTreeMap::new(),
         lost_anyway: BTreeSet::new(),
-        host_is_silent: BTreeSet::new(),
+        host_may_be_dead: BTreeSet::new(),
         carries: None,
         keeps_return_traffic: BTreeSet::new(),
         answered: BTreeMap::new(),
@@ -347,10 +361,7 @@ impl Assessments {
     /// explain it.
     pub fn wide_silence(&self, route: &RouteId) -> Option<&Silence> {
         let own = self.connections.get(route).filter(|own| own.is_line_sound)?.silence.as_ref()?;
-
-        let silences = self.connections.values().filter_map(|connections| connections.silence.as_ref());
-        let servers: BTreeSet<&IpAddr> = silences.flat_map(|silence| &silence.servers).collect();
-        (servers.len() >= SILENT_SERVERS).then_some(own)
+        (self.silent_servers >= SILENT_SERVERS).then_some(own)
     }
 
     pub fn loses_link_pings(&self) -> bool {

@@ -1,13 +1,14 @@
 //! A route whose own probe is lost on a path that is `Up` suspects that path. So does an address, if all probes of its routes are lost.
 
 use super::forwarded_probes;
-use super::result::{Assessment, ByPath, Gap, Suspicion};
+use super::result::{Assessment, ByPath, Fault, Gap, Source, Suspicion};
 use super::silent_site::uses_other_path;
+use crate::connections::RECENT_MS;
 use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::forwarded::Measurement;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Policy, Probe, Route};
+use crate::policy::{Policy, Probe, Route, Subject};
 use crate::return_path;
 use crate::state::{Assignment, ClusterState, Trial};
 use crate::time::LogMs;
@@ -27,21 +28,18 @@ pub(super) fn add(
     if planted(Bug::NeverRescued) {
         return;
     }
-    let with_probe = |(id, (probe, fact))| {
-        Some(Probed { route: state.policy.route(id)?, assignment: state.assignments.get(id)?, probe, fact })
-    };
-    let routes = by_mover(&state.policy, evidence).into_iter().filter_map(with_probe).collect();
-    let assessor = Assessor { state, evidence, paths, now, routes };
+    let routes =
+        by_mover(&state.policy, evidence).into_iter().filter_map(|(id, said)| Probed::of(state, id, said));
+    let assessor = Assessor { state, evidence, paths, forwarded, now, routes: routes.collect() };
 
     for probed in &assessor.routes {
         let is_host_silent = assessor.is_host_silent(all, probed);
         let assessed = all.entry(probed.assignment.path.clone()).or_default();
-        if is_host_silent {
-            assessed.host_is_silent.insert(probed.route.id.clone());
-            continue;
+        if is_host_silent || assessor.awaits_second_opinion(probed) {
+            assessed.host_may_be_dead.insert(probed.taken.id.clone());
         }
-        if forwarded.is_some_and(|forwarded| awaits_second_opinion(forwarded, probed)) {
-            assessed.host_is_silent.insert(probed.route.id.clone());
+        if is_host_silent {
+            continue;
         }
 
         *assessed.carries.get_or_insert(true) &=
@@ -54,17 +52,12 @@ pub(super) fn add(
     assessor.add_neighbours(all);
 }
 
-/// Whether a route's probe has just lost a host that the forwarded probes ask, too. They show within seconds whether it lives.
-fn awaits_second_opinion(forwarded: &forwarded_probes::Assessor<'_>, probed: &Probed<'_>) -> bool {
-    let (Probed { probe, fact, .. }, IpAddr::V4(host)) = (probed, probed.probe.target) else { return false };
-    let is_reply_since_loss =
-        |result: &Measurement| result.age_ms < fact.for_ms && !result.outcome.reach.delivered.is_empty();
-
-    fact.state == Verdict::Down
-        && fact.for_ms < SITE_FOLLOWS_MS
-        && probe.other_targets.is_empty()
-        && forwarded.probes_to(host).next().is_some()
-        && !forwarded.probes_to(host).any(is_reply_since_loss)
+/// Whether the forwarded probes lack their replies, too. They compare the paths without a move, so they decide. They have
+/// no result for an address, whose standby only a move can test.
+fn is_explained(all: &ByPath, probed: &Probed<'_>) -> bool {
+    let forwarded =
+        all.get(&probed.assignment.path).and_then(|assessed| assessed.routes.get(&probed.route.id));
+    matches!(forwarded, Some(Assessment::Fails(Fault { source: Source::ForwardedProbe { .. }, .. })))
 }
 
 /// An address has the best result of the probes of its routes.
@@ -82,15 +75,31 @@ fn by_mover<'a>(policy: &'a Policy, evidence: &'a Evidence) -> BTreeMap<&'a Rout
 #[derive(Clone, Copy)]
 struct Probed<'a> {
     route: &'a Route,
+    /// The route that the probe takes.
+    taken: &'a Route,
     assignment: &'a Assignment,
     probe: &'a Probe,
     fact: &'a ProbeFact,
+}
+
+impl<'a> Probed<'a> {
+    fn of(state: &'a ClusterState, id: &RouteId, (probe, fact): Said<'a>) -> Option<Self> {
+        let Subject::Route(taken) = &probe.subject else { return None };
+        Some(Self {
+            route: state.policy.route(id)?,
+            taken: state.policy.route(taken)?,
+            assignment: state.assignments.get(id)?,
+            probe,
+            fact,
+        })
+    }
 }
 
 struct Assessor<'a> {
     state: &'a ClusterState,
     evidence: &'a Evidence,
     paths: &'a BTreeMap<PathId, Judgement>,
+    forwarded: Option<&'a forwarded_probes::Assessor<'a>>,
     now: LogMs,
     routes: Vec<Probed<'a>>,
 }
@@ -106,7 +115,7 @@ impl Assessor<'_> {
             let here = &probed.assignment.path;
             let is_other_suspected =
                 probed.route.paths.iter().any(|path| path != here && suspected.contains(path));
-            if is_other_suspected || self.is_host_silent(all, probed) {
+            if is_other_suspected || self.is_host_silent(all, probed) || is_explained(all, probed) {
                 continue;
             }
 
@@ -120,13 +129,35 @@ impl Assessor<'_> {
         }
     }
 
-    /// What fails alike everywhere is a fault of the host or of the site, and no move would help.
+    /// Whether the forwarded probes have lost the host too, and no move would help: it is lost on another path, or users get their replies.
     fn is_host_silent(&self, all: &ByPath, probed: &Probed<'_>) -> bool {
-        let Probed { route, assignment, probe, .. } = *probed;
-        let forwarded = all.get(&assignment.path).and_then(|assessed| assessed.routes.get(&route.id));
+        let Probed { taken, assignment, probe, .. } = *probed;
+        let forwarded = all.get(&assignment.path).and_then(|assessed| assessed.routes.get(&taken.id));
 
         matches!(forwarded, Some(Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) })) if probe.target == *host)
-            && uses_other_path(all, self.state, route, &assignment.path)
+            && (uses_other_path(all, self.state, taken, &assignment.path) || self.is_refuted_by_users(probed))
+    }
+
+    fn is_refuted_by_users(&self, probed: &Probed<'_>) -> bool {
+        let Probed { taken, assignment, fact, .. } = *probed;
+        let subnets = self.state.policy.subnets_of(taken).iter();
+        let mut handshakes_ms =
+            subnets.filter_map(|subnet| self.forwarded?.last_handshake_ms(taken, subnet, &assignment.path));
+        handshakes_ms.any(|age_ms| age_ms < fact.for_ms.min(RECENT_MS))
+    }
+
+    /// Whether a route's probe has just lost a host that the forwarded probes ask, too. They show within seconds whether it lives.
+    fn awaits_second_opinion(&self, probed: &Probed<'_>) -> bool {
+        let Probed { probe, fact, .. } = *probed;
+        let (Some(forwarded), IpAddr::V4(host)) = (self.forwarded, probe.target) else { return false };
+        let is_reply_since_loss =
+            |result: &Measurement| result.age_ms < fact.for_ms && !result.outcome.reach.delivered.is_empty();
+
+        fact.state == Verdict::Down
+            && fact.for_ms < SITE_FOLLOWS_MS
+            && probe.other_targets.is_empty()
+            && forwarded.probes_to(host).next().is_some()
+            && !forwarded.probes_to(host).any(is_reply_since_loss)
     }
 
     /// Whether nothing but the path or the host explains a loss.

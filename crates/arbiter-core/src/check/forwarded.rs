@@ -20,10 +20,11 @@ impl<'a> Observed<'a> {
             .filter(move |result| result.key.path == *path)
     }
 
-    /// Those from the route's own subnets, and from all with which it shares its return traffic.
+    /// Those from the route's own subnets, and from all with which it shares its return traffic. An address has those of its routes.
     fn measurements_for(&self, route: &Route, path: &PathId) -> Vec<&'a Measurement> {
-        let is_shared = return_path::shares_way_back(self.policy, route)
-            && return_path::can_tell(self.policy, path).is_ok();
+        let is_shared = route.address().is_some()
+            || return_path::shares_way_back(self.policy, route)
+                && return_path::can_tell(self.policy, path).is_ok();
         let is_own =
             |result: &Measurement| sources(self.policy, route).any(|source| source == result.key.source);
         self.measurements(path).filter(|result| is_shared || is_own(result)).collect()

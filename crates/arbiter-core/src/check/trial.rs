@@ -82,9 +82,11 @@ impl<'a> Observed<'a> {
             || self.users_lack_replies(assigned)
     }
 
-    /// Whether the open trial of this assignment has failed, and came from `back`.
+    /// Whether the trial of this assignment has failed, and came from `back`.
     pub fn trial_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
-        let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
+        let Some(trial) = assigned.undoable_trial().filter(|trial| trial.from == back.id) else {
+            return false;
+        };
         if self.loses_packets(route, trial) {
             return true;
         }

@@ -310,9 +310,9 @@ fn a_probe_of_a_route_is_the_evidence_for_its_whole_way() {
 fn answers_that_arrive_through_another_tunnel_are_named() {
     let (mut node, healthy) = Node::new();
     node.cluster.after(LONG_MS);
-    for (answered_ms, is_named) in [(10_000, false), (0, true)] {
+    for (answered_ms, flow, is_named) in [(10_000, Unknown, false), (0, Impaired, true)] {
         let evidence = healthy.clone().connects(1, answered_ms).loses_attempts(2, 120_000, true);
-        assert_eq!(node.sees(&evidence), [Passes, Impaired]);
+        assert_eq!(node.sees(&evidence), [Passes, flow]);
 
         let named: Vec<_> = super::asymmetric_routing(&node.looks(&evidence))
             .map(|alarm| (alarm.code, alarm.subject))

@@ -40,6 +40,26 @@ pub(super) struct Change {
     pub may_concern_all: bool,
 }
 
+/// What the probes of a tunnel tell each other, to date their changes.
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    /// The newest one that a probe has been the first to show.
+    pub last_change: Option<Change>,
+    /// When each loss was last confirmed. Probes with the same loss most likely recover together.
+    confirmed_losses: Vec<(Reach, MonoMs)>,
+}
+
+impl Shared {
+    fn confirm_loss(&mut self, reach: Reach, at: MonoMs) {
+        self.confirmed_losses.retain(|(known, _)| *known != reach);
+        self.confirmed_losses.push((reach, at));
+    }
+
+    fn loss_confirmed(&self, reach: Reach) -> Option<MonoMs> {
+        self.confirmed_losses.iter().find(|(known, _)| *known == reach).map(|(_, at)| *at)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Running {
     /// Its place among the probes of all gateways.
@@ -148,7 +168,7 @@ impl Running {
         now: MonoMs,
         reference: &ProbeStatus,
         converged: MonoMs,
-        last_change: &mut Option<Change>,
+        shared: &mut Shared,
     ) -> Step {
         let Some(mut attempt) = self.attempt.take() else { return Step::Wait };
         let step = attempt.step(now, self.awaited(&attempt), reference);
@@ -165,7 +185,7 @@ impl Running {
         }
 
         match step {
-            Step::Conclude => self.conclude(key, &attempt, now, last_change),
+            Step::Conclude => self.conclude(key, &attempt, now, shared),
             Step::NotInjected => self.result = None,
             Step::Wait | Step::Repeat(_) | Step::Abandon => {}
         }
@@ -192,7 +212,7 @@ impl Running {
         Reach::answered(forwarded, replies | attempt.reach.returned)
     }
 
-    fn conclude(&mut self, key: &ProbeKey, attempt: &Attempt, now: MonoMs, last_change: &mut Option<Change>) {
+    fn conclude(&mut self, key: &ProbeKey, attempt: &Attempt, now: MonoMs, shared: &mut Shared) {
         let Attempt { role, assigned, reach, began, .. } = *attempt;
         self.best = self.best | reach;
         self.has_settled |= role == Role::InUse;
@@ -214,7 +234,7 @@ impl Running {
 
         let unchanged = self.result.as_ref().filter(|last| last.outcome.reach == reach);
         let since = unchanged.map_or(now, |last| last.since);
-        let changed = unchanged.map_or_else(|| self.date(attempt, now, last_change), |last| last.changed);
+        let changed = unchanged.map_or_else(|| self.date(attempt, now, shared), |last| last.changed);
         if unchanged.is_none() {
             // A comparison with another path needs a second attempt.
             self.question(now);
@@ -228,6 +248,10 @@ impl Running {
         let outcome = Outcome { role, assigned, reach, best: self.best, expected };
         self.result = Some(Measured { key: key.clone(), outcome, since, checked: began, changed });
         self.confirm(now);
+        // A standby may lack its replies without any fault.
+        if reach.forwarded != Packets::ALL || role == Role::InUse && reach != Reach::ALL {
+            shared.confirm_loss(reach, self.confirmed);
+        }
     }
 
     const fn confirm(&mut self, now: MonoMs) {
@@ -236,20 +260,23 @@ impl Running {
     }
 
     /// When the new result of an attempt has most likely begun. Another probe may have narrowed that down.
-    fn date(&self, attempt: &Attempt, now: MonoMs, last_change: &mut Option<Change>) -> MonoMs {
+    fn date(&self, attempt: &Attempt, now: MonoMs, shared: &mut Shared) -> MonoMs {
         let Some(before) = self.result.as_ref().map(|last| last.outcome.reach) else { return self.confirmed };
         let reach = attempt.reach;
         let window = self.window_of_change(attempt, before, now);
 
-        if let Some(same) = last_change.filter(|other| other.reach == reach && window.contains(&other.shown))
+        if let Some(same) =
+            shared.last_change.filter(|other| other.reach == reach && window.contains(&other.shown))
         {
             return same.estimated.max(*window.start());
         }
 
-        let estimated = MonoMs(window.start().0.midpoint(window.end().0));
+        let lasted =
+            shared.loss_confirmed(before).unwrap_or_default().min(*window.end()).max(*window.start());
+        let estimated = MonoMs(lasted.0.midpoint(window.end().0));
         let may_concern_all =
             before.forwarded != reach.forwarded || before.delivered.is_empty() != reach.delivered.is_empty();
-        *last_change = Some(Change { reach, shown: *window.end(), estimated, may_concern_all });
+        shared.last_change = Some(Change { reach, shown: *window.end(), estimated, may_concern_all });
         estimated
     }
 

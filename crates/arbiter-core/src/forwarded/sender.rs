@@ -4,7 +4,7 @@ use super::attempt::Step;
 use super::facts::{ProbeKey, Results};
 use super::packets::{Packet, Packets, Stage};
 use super::relaying::Relaying;
-use super::running::{Change, Running, Stake};
+use super::running::{Running, Shared, Stake};
 use super::targets::{Targets, far_end_probe};
 use crate::evidence::Verdict;
 use crate::ids::{NodeId, PathId, ProbeId, RouteId};
@@ -237,8 +237,7 @@ struct Tunnel {
     is_withdrawn: bool,
     /// Until then, the site may still change its return routes.
     converges_until: MonoMs,
-    /// The newest one that a probe has been the first to show.
-    last_change: Option<Change>,
+    shared: Shared,
 }
 
 impl Tunnel {
@@ -265,9 +264,9 @@ impl Tunnel {
     /// `steady_ms`: for how long a standby must get replies before they are expected, if they ever are.
     fn tick(&mut self, now: MonoMs, reference: &ProbeStatus, steady_ms: Option<u64>) -> Vec<Due> {
         let mut due = Vec::new();
-        let known = self.last_change;
+        let known = self.shared.last_change;
         for (key, probe) in &mut self.probes {
-            let step = probe.advance(key, now, reference, self.converges_until, &mut self.last_change);
+            let step = probe.advance(key, now, reference, self.converges_until, &mut self.shared);
             if let Step::Repeat(packets) = step {
                 due.push(Due { number: probe.number, packets });
             }
@@ -276,7 +275,8 @@ impl Tunnel {
             }
         }
 
-        if self.last_change != known && self.last_change.is_some_and(|change| change.may_concern_all) {
+        let newest = self.shared.last_change;
+        if newest != known && newest.is_some_and(|change| change.may_concern_all) {
             self.question(now);
         }
         due.extend(self.begin_next(now, reference));

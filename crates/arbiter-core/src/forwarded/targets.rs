@@ -19,7 +19,7 @@ const SOURCE_OFFSET: u32 = 3;
 /// Why the probes don't measure a route up to a host of its destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Uncovered {
-    /// They are off, it is a default or IPv6 route, or none of its paths is a gateway's own tunnel with a ping.
+    /// They are off, it is a default or IPv6 route, or none of its paths is a gateway's tunnel with a ping.
     Unsupported,
     NoSubnets,
     TooMany,
@@ -44,7 +44,6 @@ pub fn far_end_probe<'a>(policy: &'a Policy, path: &PathId) -> Option<&'a Probe>
     let gateway = policy.gateway(policy.path(path)?.gateway.as_ref()?)?;
     let mut own = policy.probes.iter().filter(|probe| probe.observers.contains(&gateway.node));
     own.find(|probe| probe.measures() == Some(path) && probe.target.is_ipv4())
-        .filter(|_| policy.address_of(path).is_none())
 }
 
 /// The forwarded probes of a policy.

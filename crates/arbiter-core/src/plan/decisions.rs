@@ -1,12 +1,12 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::assessment::{Assessment, Failure, Fault, Gap, Replies};
+use crate::assessment::{Assessment, Fault, Gap, NewerReply, Replies};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
-use crate::policy::{Route, Target};
+use crate::policy::{Path, Route, Target};
 use crate::return_path::Site;
 use crate::select::{Groups, Hold};
 use crate::state::ClusterState;
@@ -178,23 +178,22 @@ impl Plan {
     }
 
     /// Whether the site replies to a route through `other`, and not through the path that it uses. Until probes show that, a site
-    /// that nothing signals is taken to do so if no replies come where the route is.
-    pub(crate) fn is_answered_through(&self, route: &RouteId, other: &PathId, used: &PathId) -> bool {
+    /// that nothing keeps from that path is taken to do so if no replies come where the route is.
+    pub(crate) fn is_answered_through(&self, route: &RouteId, other: &Path, used: &PathId) -> bool {
         let assessed = |path| self.paths.get(path).map(|judged| &judged.assessed);
         let replies = |path| assessed(path)?.replies(route);
         let has_none = replies(used) == Some(Replies::Missing);
 
-        match replies(other) {
+        match replies(&other.id) {
             Some(Replies::OfRouter | Replies::OfHost) => true,
             Some(Replies::Partial) => has_none,
             Some(Replies::Missing | Replies::Relayed) => false,
             None => {
                 let users = assessed(used).and_then(|assessed| assessed.connections.get(route));
                 let lacks_replies = users.is_some_and(|users| {
-                    let failure = users.failure().or(users.silence.as_ref().map(|silence| silence.failure));
-                    users.lack_return_traffic || matches!(failure, Some(Failure::Unanswered(_)))
+                    users.lack_return_traffic || users.has_losses && users.newer_reply != NewerReply::Own
                 });
-                self.groups.is_untold(route) && (has_none || lacks_replies)
+                (self.groups.is_untold(route) || other.gateway.is_none()) && (has_none || lacks_replies)
             }
         }
     }

@@ -8,7 +8,7 @@ use super::{Plan, Situation};
 use crate::assessment::{Assessment, Connections, FIRST_RESULTS_MS, Failure, Gap, Proof};
 use crate::command::Cause;
 use crate::evidence::Verdict;
-use crate::forwarded::loss_of;
+use crate::forwarded::{Loss, loss_of};
 use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
@@ -43,7 +43,9 @@ struct Case<'a> {
     route: &'a Route,
     assignment: &'a Assignment,
     trial: &'a Trial,
-    /// Those of the route, or of all routes of an address.
+    /// The route itself, or all that move with an address.
+    carriers: Vec<&'a Route>,
+    /// Those of these routes.
     connections: Vec<&'a Connections>,
     /// Since the last route of the same move has arrived.
     arrived_ms: Option<u64>,
@@ -56,6 +58,13 @@ impl Case<'_> {
 
     fn has_verified_connections(&self) -> bool {
         self.connections.iter().any(|connections| connections.are_verified)
+    }
+
+    /// A reply that may be another route's does not outweigh attempts that the gateway is seen to drop.
+    fn has_had_replies(&self) -> bool {
+        let may_be_served =
+            |connections: &&Connections| connections.has_replies && connections.dropped.is_none();
+        self.has_verified_connections() || self.connections.iter().any(may_be_served)
     }
 
     /// One silent server is enough if the users have had their time, and no reply at all. Even congestion lets one pass.
@@ -96,15 +105,8 @@ impl<'a> Judge<'a> {
         judge
     }
 
-    pub fn finding(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
-        let connections = self.connections(route, &trial.to);
-        let case = Case {
-            route,
-            assignment,
-            trial,
-            connections,
-            arrived_ms: self.since_all_arrived_ms(route, assignment, trial),
-        };
+    pub fn finding(&self, route: &'a Route, assignment: &'a Assignment, trial: &'a Trial) -> Finding {
+        let case = self.case(route, assignment, trial, self.since_all_arrived_ms(route, assignment, trial));
 
         let of_traffic = if !trial.is_watched() {
             let own = self.by_forwarded_probes(&case).unwrap_or_else(|| self.without_probes(&case));
@@ -112,43 +114,102 @@ impl<'a> Judge<'a> {
         } else if self.has_lost_its_probes(trial) {
             self.without_its_probes(&case)
         } else {
-            self.by_own_probes(&case)
+            self.by_own_probes(&case).max(self.while_probes_are_due(&case))
         };
 
-        let of_path = self.by_fault(&case).max(self.by_opening(route));
+        let of_path = match self.by_fault(&case) {
+            Finding::Unverified => self.by_earlier_probes(&case).max(self.by_opening(route)),
+            failed => failed,
+        };
         of_traffic.max(of_path).max(by_lost_connections(&case)).max(self.by_return_traffic(&case))
     }
 
-    fn connections(&self, route: &Route, path: &PathId) -> Vec<&'a Connections> {
-        let Some(judged) = self.plan.paths.get(path) else { return Vec::new() };
-        match route.address() {
-            Some(_) => judged.assessed.connections.values().collect(),
-            None => Vec::from_iter(judged.assessed.connections.get(&route.id)),
+    /// Why a move is rolled back that was kept without evidence. Its first users decide, or those of a route that has made the same move.
+    pub fn late_failure(
+        &self,
+        route: &'a Route,
+        assignment: &'a Assignment,
+        trial: &'a Trial,
+    ) -> Option<String> {
+        let case =
+            self.case(route, assignment, trial, Some(self.situation.now.since_ms(assignment.called())));
+        let is_proved =
+            |route: &&Route| self.plan.assessment(&route.id, &trial.to).is_some_and(Assessment::reaches_host);
+        if case.has_had_replies() || case.carriers.iter().any(is_proved) {
+            return None;
         }
+
+        match by_lost_connections(&case).max(self.by_other_routes(&case)) {
+            Finding::Failed(why) => Some(why),
+            _ => None,
+        }
+    }
+
+    fn case(
+        &self,
+        route: &'a Route,
+        assignment: &'a Assignment,
+        trial: &'a Trial,
+        arrived_ms: Option<u64>,
+    ) -> Case<'a> {
+        let policy = &self.situation.state.policy;
+        let is_led = |other: &&Route| policy.moves_with(other).is_some_and(|address| address.id == route.id);
+        let carriers = match route.address() {
+            Some(_) => policy.vpc_routes().filter(is_led).collect(),
+            None => vec![route],
+        };
+
+        let connections = self.connections(&carriers, &trial.to);
+        Case { route, assignment, trial, carriers, connections, arrived_ms }
+    }
+
+    fn connections(&self, routes: &[&Route], path: &PathId) -> Vec<&'a Connections> {
+        let Some(judged) = self.plan.paths.get(path) else { return Vec::new() };
+        routes.iter().filter_map(|route| judged.assessed.connections.get(&route.id)).collect()
     }
 
     fn by_fault(&self, case: &Case<'_>) -> Finding {
         let Trial { from, to, .. } = case.trial;
-        let fault = self.plan.fault_beyond(&case.route.id, to, from);
-        fault.map_or(Finding::Unverified, |fault| Finding::Failed(fault.to_string()))
+        for route in &case.carriers {
+            let Some(fault) = self.plan.fault_beyond(&route.id, to, from) else { continue };
+            if Some(fault.loss) > self.lost_before(case, route) {
+                return Finding::Failed(fault.to_string());
+            }
+        }
+        Finding::Unverified
+    }
+
+    /// A route's own probe is of one kind of packet, and from one subnet. The forwarded probes may still show the loss of others.
+    fn while_probes_are_due(&self, case: &Case<'_>) -> Finding {
+        let are_due = self.by_forwarded_probes(case).is_some_and(|finding| finding >= Finding::Open);
+        Finding::open_while(are_due && case.awaits_attempts() && !case.trial.is_rescue())
     }
 
     /// `None` if they can't tell. Then the other evidence decides.
     fn by_forwarded_probes(&self, case: &Case<'_>) -> Option<Finding> {
-        match self.plan.assessment(&case.route.id, &case.trial.to)? {
+        case.carriers.iter().filter_map(|route| self.by_probes_of(case, route)).max()
+    }
+
+    fn by_probes_of(&self, case: &Case<'_>, route: &Route) -> Option<Finding> {
+        match self.plan.assessment(&route.id, &case.trial.to)? {
             Assessment::Unmeasured(Gap::NoResult) => None,
             Assessment::Unmeasured(Gap::HostSilent { host, for_ms }) => {
                 let moved_ms = self.situation.now.since_ms(case.trial.began_at);
-                ((*for_ms)? < moved_ms && self.loses_more_than_before(case))
+                ((*for_ms)? < moved_ms && self.loses_more_than_before(case, route))
                     .then(|| Finding::Failed(format!("{host} has not answered since the move")))
             }
             Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) if case.has_verified_connections() => {
                 Some(Finding::Verified)
             }
-            _ if self.proof(case).is_some_and(|proof| proof.reaches_host) => Some(Finding::Verified),
-            _ if self.proof(case).is_some() => Some(self.by_users_alone(case)),
+            _ if self.proof(case, route).is_some_and(|proof| proof.reaches_host) => Some(Finding::Verified),
+            _ if self.proof(case, route).is_some() => Some(self.by_users_alone(case)),
             _ if self.has_left_its_return_traffic(case) => {
                 Some(Finding::Failed(format!("its return traffic has not followed to {}", case.trial.to)))
+            }
+            Assessment::Unmeasured(Gap::NoReply { is_in_use: true })
+                if !self.loses_more_than_before(case, route) =>
+            {
+                Some(self.by_users_alone(case))
             }
             Assessment::Unmeasured(Gap::NoReply { is_in_use: true })
                 if !case.trial.is_rescue() && self.fails_by_silence(case) && !case.awaits_attempts() =>
@@ -180,7 +241,8 @@ impl<'a> Judge<'a> {
         let Some(path) = self.plan.paths.get(&case.trial.to) else { return false };
         let has_moved_too = |route| {
             let trial = state.assignments.get(route).and_then(|assignment| assignment.trial.as_ref());
-            trial.is_some_and(|trial| trial.is_same_move(case.trial, &state.policy))
+            case.route.address().is_some()
+                || trial.is_some_and(|trial| trial.is_same_move(case.trial, &state.policy))
         };
         path.assessed
             .routes
@@ -189,10 +251,13 @@ impl<'a> Judge<'a> {
     }
 
     /// A path is blamed only if it measures worse than the one that the route has left.
-    fn loses_more_than_before(&self, case: &Case<'_>) -> bool {
+    fn loses_more_than_before(&self, case: &Case<'_>, route: &Route) -> bool {
         let Situation { state, evidence, .. } = *self.situation;
-        let lost_before = case.assignment.losses.get(&case.trial.from).copied();
-        lost_before.is_none() || loss_of(state, evidence, case.route, &case.trial.to) > lost_before
+        loss_of(state, evidence, route, &case.trial.to) > self.lost_before(case, route)
+    }
+
+    fn lost_before(&self, case: &Case<'_>, route: &Route) -> Option<Loss> {
+        self.situation.state.assignments.get(&route.id)?.losses.get(&case.trial.from).copied()
     }
 
     /// The probes end at the router, and its replies say nothing about the site behind it.
@@ -216,8 +281,8 @@ impl<'a> Judge<'a> {
     }
 
     /// What the forwarded probes have shown since the move.
-    fn proof(&self, case: &Case<'_>) -> Option<&'a Proof> {
-        let Assessment::Passes(proof) = self.plan.assessment(&case.route.id, &case.trial.to)? else {
+    fn proof(&self, case: &Case<'_>, route: &Route) -> Option<&'a Proof> {
+        let Assessment::Passes(proof) = self.plan.assessment(&route.id, &case.trial.to)? else {
             return None;
         };
         (proof.in_use_age_ms? < self.situation.now.since_ms(case.trial.began_at)).then_some(proof)
@@ -227,7 +292,7 @@ impl<'a> Judge<'a> {
     fn by_return_traffic(&self, case: &Case<'_>) -> Finding {
         let Trial { from, to, .. } = case.trial;
         let relayed = self
-            .proof(case)
+            .proof(case, case.route)
             .filter(|proof| proof.reaches_host && proof.returns_through.as_ref() == Some(from));
         let of_probes = relayed.and_then(|proof| Some(case.arrived_ms?.saturating_sub(proof.in_use_age_ms?)));
         let asymmetries = case.connections.iter().filter_map(|connections| connections.asymmetry.as_ref());
@@ -255,6 +320,18 @@ impl<'a> Judge<'a> {
         return_path::can_tell(&state.policy, from).is_ok()
             && !self.plan.groups.is_untold(&case.route.id)
             && (*cause == Cause::Drain || cause.is_asked_for() && is_vacated())
+    }
+
+    /// The two paths of an address never have results at the same time. So its probes are compared with those before the move.
+    fn by_earlier_probes(&self, case: &Case<'_>) -> Finding {
+        let is_worse =
+            |route: &&&Route| case.route.address().is_some() && self.loses_more_than_before(case, route);
+        case.carriers.iter().find(is_worse).map_or(Finding::Unverified, |route| {
+            Finding::Failed(format!(
+                "the forwarded probes of {} get fewer replies than before the move",
+                route.id
+            ))
+        })
     }
 
     /// The tunnel of an address must open, and its routes must follow.

@@ -8,6 +8,7 @@ use crate::command::{Action, Cause};
 use crate::follow;
 use crate::ids::{IntentId, RouteId};
 use crate::policy::{Policy, Route};
+use crate::return_path::Sites;
 use crate::select::Groups;
 use crate::verdict;
 use std::collections::BTreeSet;
@@ -28,9 +29,10 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
         plan.paths.insert(path.id.clone(), revoked.or(of_kernel).unwrap_or(own));
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
-    assess(&mut plan.paths, situation.state, situation.evidence, situation.now);
+    let sites = Sites::of(policy, situation.evidence);
+    assess(&mut plan.paths, situation.state, situation.evidence, &sites, situation.now);
     faults::alarms(situation, &mut plan);
-    plan.groups = Groups::of(situation.state, situation.evidence, &plan.paths);
+    plan.groups = Groups::of(situation.state, situation.evidence, &plan.paths, &sites);
     trials::plan(situation, &mut plan);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.

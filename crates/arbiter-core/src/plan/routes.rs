@@ -287,9 +287,10 @@ impl Case<'_, '_> {
 
     /// Whether the move undoes a failover that the site has not followed.
     fn rejoins_replies(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
+        let home = self.situation.state.policy.path(to);
         (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback)
             && self.plan.groups.is_untold(&self.route.id)
-            && self.plan.is_answered_through(&self.route.id, to, &assignment.path)
+            && home.is_some_and(|home| self.plan.is_answered_through(&self.route.id, home, &assignment.path))
     }
 
     /// Alarms of a route that stays.

@@ -3,7 +3,7 @@
 //! ```text
 //!  a planned move ─► open ─┬─ its traffic flows after the move ──► verified
 //!                          ├─ its traffic has stopped, or its probes don't pass ──► back; rolled back, and the path is held down
-//!                          └─ nothing can tell ───► unverified
+//!                          └─ nothing can tell ───► unverified ─► its first users all fail ─► back, if an operator has asked for it
 //! ```
 
 use super::findings::{Finding, Judge};
@@ -25,6 +25,7 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     let judge = Judge::new(situation, plan);
     let mut trials = Trials { are_waiting: is_waiting(&judge), ..Trials::default() };
     decide_all(&judge, &mut trials);
+    state.policy.routes.iter().for_each(|route| reconsider(&judge, route, &mut trials));
     state.policy.addresses().for_each(|(address, _)| decide_try(&judge, address, &mut trials));
 
     let changes = state.baseline.changes(&state.policy, situation.evidence);
@@ -106,6 +107,21 @@ fn decide(judge: &Judge<'_>, judged: Judged<'_>, trials: &mut Trials) {
         Finding::Open | Finding::Unproved | Finding::Failed(_) => {
             trials.results.extend(is_overdue.then(|| keep(false)));
         }
+    }
+}
+
+/// A route that was idle during its trial is judged by its first users.
+fn reconsider<'a>(judge: &Judge<'a>, route: &'a Route, trials: &mut Trials) {
+    let state = judge.situation.state;
+    let Some(assignment) = state.assignments.get(&route.id) else { return };
+    let Some(trial) = assignment.unverified_request() else { return };
+
+    // Somebody may be at work on the old gateway by now.
+    let may_return = judge.plan.can_take(&trial.from)
+        && judge.plan.is_usable(state, route, &trial.from)
+        && judge.plan.fault_beyond(&route.id, &trial.from, &trial.to).is_none();
+    if may_return && let Some(why) = judge.late_failure(route, assignment, trial) {
+        trials.ways_back.insert(route.id.clone(), way_back(&trial.from, why));
     }
 }
 

@@ -412,7 +412,7 @@ impl Move<'_, '_> {
     /// Whether the route has had to leave, and its replies take the new path. Behind firewalls, it has no traffic until it does so, too.
     fn rejoins_replies(&self) -> bool {
         let Self { here, to, subject, .. } = *self;
-        let is_measured = subject.plan.is_answered_through(&subject.route.id, to.id(), here.id());
+        let is_measured = subject.plan.is_answered_through(&subject.route.id, to.path, here.id());
         // Other routes have sat out the fault there, so the gateway has withdrawn nothing.
         let is_certain = subject.group.site == Site::FollowsGroup
             && subject.plan.groups.is_kept_home(to.id())

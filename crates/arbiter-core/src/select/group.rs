@@ -57,9 +57,13 @@ pub struct Groups {
 }
 
 impl Groups {
-    pub(crate) fn of(state: &ClusterState, evidence: &Evidence, paths: &BTreeMap<PathId, Judgement>) -> Self {
+    pub(crate) fn of(
+        state: &ClusterState,
+        evidence: &Evidence,
+        paths: &BTreeMap<PathId, Judgement>,
+        sites: &Sites<'_>,
+    ) -> Self {
         let facts = Facts { state, evidence, paths };
-        let sites = Sites::of(&state.policy, evidence);
         let mut groups = Self {
             kept_homes: kept_homes(state),
             detoured_crowds: facts.detoured_crowds(),

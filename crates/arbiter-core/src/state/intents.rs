@@ -240,7 +240,7 @@ impl ClusterState {
         };
         let changed = old.is_none_or(|assignment| assignment.path != *path);
         let failed = changed && cause.is_failure();
-        let reversed = old.and_then(Assignment::open_trial).filter(|_| cause == Cause::TakenBack);
+        let reversed = old.and_then(Assignment::undoable_trial).filter(|_| cause == Cause::TakenBack);
         let ends_rescue = reversed.is_some_and(Trial::is_rescue);
         let flap = failed && reversed.is_none() && !old.is_some_and(Assignment::tries_a_plan);
         let is_try = changed && self.policy.address_of(path).is_some_and(|it| it.id == *route);

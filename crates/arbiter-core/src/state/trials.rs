@@ -20,6 +20,17 @@ impl Assignment {
         self.trial.as_ref().filter(|trial| trial.is_open())
     }
 
+    /// The trial of a move that an operator has asked for, if it has ended without any evidence.
+    pub fn unverified_request(&self) -> Option<&Trial> {
+        let trial = self.trial.as_ref()?;
+        let is_unverified = trial.result == Some(TrialResult::Unverified) && !self.tries.on_trial;
+        (is_unverified && trial.cause.is_asked_for()).then_some(trial)
+    }
+
+    pub(crate) fn undoable_trial(&self) -> Option<&Trial> {
+        self.open_trial().or_else(|| self.unverified_request())
+    }
+
     /// The trial that its own evidence has just ended, by the move back.
     pub fn failed_trial(&self) -> Option<&Trial> {
         let has_failed =
@@ -50,8 +61,9 @@ impl ClusterState {
     ) {
         let Some(assignment) = self.assignments.get(route) else { return };
         let to = assignment.path.clone();
-        let reversed =
-            assignment.open_trial().filter(|trial| cause.is_failure() && trial.from == to).cloned();
+        let tried =
+            if cause == Cause::TakenBack { assignment.undoable_trial() } else { assignment.open_trial() };
+        let reversed = tried.filter(|trial| cause.is_failure() && trial.from == to).cloned();
 
         let loses_replies = cause == Cause::Failover
             && check::lost_probes(self, evidence, route, from) == Some(LostProbes::OnlyReplies);

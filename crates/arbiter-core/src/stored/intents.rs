@@ -31,11 +31,17 @@ pub(super) fn apply_of_last_release(
     batch: &IntentBatch,
 ) -> Answer {
     state.advance(at, wall_ms, batch.stamp)?;
-    state.apply_intents(at, wall_ms, batch, is_justified_by_fewer_probes)
+
+    // That release sends no forwarded probes through the tunnel of an address.
+    let mut batch = batch.clone();
+    for facts in batch.evidence.nodes.values_mut() {
+        facts.forwarded_probes.restrict(|path| state.policy.address_of(path).is_none());
+    }
+    state.apply_intents(at, wall_ms, &batch, is_justified_by_fewer_probes)
 }
 
-/// These rules heed fewer forwarded probes, no connections in a failback, and nothing that shortens `unknown_grace`. Nodes of that release
-/// may be in the cluster, and would refuse a move that needs the others.
+/// These rules heed fewer forwarded probes, no connections in a failback or after a trial, and nothing that shortens `unknown_grace`. Nodes
+/// of that release may be in the cluster, and would refuse a move that needs the others.
 fn is_justified_by_fewer_probes(
     state: &ClusterState,
     intent: &Intent,
@@ -51,6 +57,11 @@ fn is_justified_by_fewer_probes(
                 facts.forwarded_probes.measured.clear();
                 facts.connections.records.clear();
             }
+        }
+        (Cause::TakenBack, _)
+            if state.assignments.get(route).and_then(Assignment::unverified_request).is_some() =>
+        {
+            return Err(Refusal::Other(format!("the trial of {route} is over")));
         }
         (Cause::UnknownGrace, _) => {
             for facts in nodes {

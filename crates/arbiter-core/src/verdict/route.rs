@@ -1,8 +1,8 @@
 //! What shows whether forwarded packets pass. Only the probes of routes take a route table, and the way from the site back to a subnet.
 
-use super::{Caveat, Freshness, Grade, Judgement, freshness};
-use crate::evidence::{Evidence, ProbeFact, Verdict};
-use crate::ids::{PathId, RouteId};
+use super::{Caveat, Freshness, Grade, Judgement, fresh_instance, freshness};
+use crate::evidence::{Evidence, InstanceState, ProbeFact, Verdict};
+use crate::ids::{NodeId, PathId, RouteId};
 use crate::policy::{Policy, Probe, Subject};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -50,6 +50,13 @@ pub fn is_forwarded(policy: &Policy, evidence: &Evidence, path: &PathId) -> Opti
     let heard =
         evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh);
     heard.filter_map(|(_, facts)| facts.link_pings.get(path).copied()).max()
+}
+
+/// Whether a gateway's node is silent, and EC2 finds nothing wrong with its instance. It may only be cut off, and still deliver replies.
+pub fn may_forward_unseen(policy: &Policy, evidence: &Evidence, node: NodeId) -> bool {
+    let instance = policy.gateway_of_node(node).and_then(|gateway| fresh_instance(policy, evidence, gateway));
+    let is_dead = instance.is_some_and(|facts| facts.state != InstanceState::Running || facts.impaired);
+    freshness(policy, evidence, node) != Freshness::Fresh && !is_dead
 }
 
 /// Of two that are lost, the one that had an answer later.

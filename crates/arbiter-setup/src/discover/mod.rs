@@ -137,12 +137,8 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
     }
 
     let has_hosts = request.site_hosts.as_ref().is_some_and(|hosts| !hosts.is_empty());
-    let has_own_tunnels = !found.is_nat && found.address.is_none();
-    ensure!(
-        has_own_tunnels || !has_hosts,
-        "forwarded probes need a tunnel from each gateway: leave out `--site-host`"
-    );
-    found.site_hosts = request.site_hosts.clone().filter(|_| has_own_tunnels);
+    ensure!(!found.is_nat || !has_hosts, "forwarded probes need a tunnel to a site: leave out `--site-host`");
+    found.site_hosts = request.site_hosts.clone().filter(|_| !found.is_nat);
 
     if found.bgp.is_some() || found.site_hosts.is_some() {
         match ec2.subnets_in(&vpc).await {

@@ -669,13 +669,16 @@ fn the_scoreboard_has_the_files_of_init() {
 }
 
 #[test]
-fn the_scoreboard_has_the_file_of_init_for_a_shared_address() {
-    let text = written_by_init(with_shared_address(0), |found, seen| {
-        super::address::add(found, &seen.interfaces, Some("eipalloc-f")).unwrap();
-        let far_ends = vec!["169.254.100.1".parse().unwrap()];
-        let supplied =
-            super::Supplied { far_ends, internet_hosts: vec![], connection: Some("site".to_owned()) };
-        supplied.add_to(found).unwrap();
-    });
-    assert_on_scoreboard("init-address", &text);
+fn the_scoreboard_has_the_files_of_init_for_a_shared_address() {
+    for (name, hosts) in [("init-address", vec![]), ("init-host-address", vec![[10, 10, 3, 10].into()])] {
+        let text = written_by_init(with_shared_address(0), |found, seen| {
+            super::address::add(found, &seen.interfaces, Some("eipalloc-f")).unwrap();
+            let far_ends = vec!["169.254.100.1".parse().unwrap()];
+            let supplied =
+                super::Supplied { far_ends, internet_hosts: vec![], connection: Some("site".to_owned()) };
+            supplied.add_to(found).unwrap();
+            found.site_hosts = Some(hosts);
+        });
+        assert_on_scoreboard(name, &text);
+    }
 }

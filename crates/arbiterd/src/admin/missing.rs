@@ -26,7 +26,10 @@ impl LocalFeatures {
 
 /// The most important first.
 pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> Vec<MissingFeature> {
-    let tunnels = own_tunnels(policy);
+    let mut tunnels = tunnels_to_sites(policy);
+    let could_probe = !tunnels.is_empty() && policy.linux.is_none();
+    tunnels.retain(|path| policy.address_of(&path.id).is_none());
+
     let has_session =
         |path: &&Path| policy.probes_of(&Subject::Path(path.id.clone())).any(|probe| probe.kind.is_session());
     let restarts = policy.remediation.enabled && policy.gateways.iter().any(|gateway| gateway.remediate);
@@ -53,7 +56,7 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
             "docs/bfd.md",
         ),
         (
-            !tunnels.is_empty() && policy.linux.is_none() && policy.forwarded_probes.is_none(),
+            could_probe && policy.forwarded_probes.is_none(),
             "forwarded-probes",
             "a gateway that drops one subnet, new connections or large packets counts as healthy",
             "docs/forwarded-probes.md",
@@ -93,7 +96,7 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
 /// The routes that forwarded probes leave out, once for each reason.
 fn coverage(policy: &Policy) -> Vec<MissingFeature> {
     // With tunnels that could carry them, turning them on is the step.
-    if policy.forwarded_probes.is_none() && !own_tunnels(policy).is_empty() {
+    if policy.forwarded_probes.is_none() && !tunnels_to_sites(policy).is_empty() {
         return Vec::new();
     }
 
@@ -120,19 +123,18 @@ fn coverage(policy: &Policy) -> Vec<MissingFeature> {
     by_reason.into_iter().map(feature).collect()
 }
 
-/// The paths of gateways to a site, unless they share one tunnel. NAT instances have no router at the far end.
-fn own_tunnels(policy: &Policy) -> Vec<&Path> {
+/// The paths of gateways to a site. NAT instances have no router at the far end.
+fn tunnels_to_sites(policy: &Policy) -> Vec<&Path> {
     let to_site = || {
         policy
             .routes
             .iter()
             .filter(|route| route.is_in_table() && route.network().is_some_and(|it| !it.is_everything()))
     };
-    let is_own = |path: &&Path| path.gateway.is_some() && policy.address_of(&path.id).is_none();
     policy
         .paths
         .iter()
-        .filter(is_own)
+        .filter(|path| path.gateway.is_some())
         .filter(|path| to_site().any(|route| route.paths.contains(&path.id)))
         .collect()
 }

@@ -12,6 +12,7 @@ use arbiter_core::policy::Policy;
 use arbiter_core::report::Carries;
 use arbiter_probe::usage::{READ_EVERY_MS, Reading, UsageMeter};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -39,11 +40,14 @@ struct Inner {
     rates: (World, Packets),
     looked_ms: u64,
     healed_ms: Option<u64>,
+    /// Nobody sends anything in this time.
+    quiet_ms: Range<u64>,
 }
 
 impl Inner {
     fn pauses_at(&self, at_ms: u64) -> bool {
-        self.healed_ms.is_none_or(|healed_ms| at_ms < healed_ms) && at_ms % PAUSE_MS.1 < PAUSE_MS.0
+        self.quiet_ms.contains(&at_ms)
+            || self.healed_ms.is_none_or(|healed_ms| at_ms < healed_ms) && at_ms % PAUSE_MS.1 < PAUSE_MS.0
     }
 
     fn rates_at(&self, now_ms: u64) -> Packets {
@@ -79,6 +83,11 @@ impl Counters {
     pub fn steady(per_subnet: u64, opens_connections: bool) -> Self {
         let inner = Mutex::new(Inner { healed_ms: Some(0), ..Inner::default() });
         Self { per_subnet, needs_answers: opens_connections, opens_connections, inner }
+    }
+
+    pub fn quiet_during(self, quiet_ms: Range<u64>) -> Self {
+        self.inner().quiet_ms = quiet_ms;
+        self
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {

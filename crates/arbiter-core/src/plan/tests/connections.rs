@@ -3,16 +3,17 @@
 use super::trials::{acts, answered, drain, result};
 use super::unprobed::unprobed;
 use crate::command::{Cause, Operation, TrialResult};
-use crate::connections::{LastSeen, Lost, Pair, RETRANSMITTED_MS, Record, Segment, Step, Tracker};
+use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Segment, Step, Tracker};
 use crate::destination::Destination;
 use crate::evidence::Evidence;
-use crate::fixture::{Cluster, line, route, tunnel};
+use crate::fixture::{Cluster, eni, line, route, set, tunnel};
 use crate::forwarded::TICK_MS;
 use crate::health::Code;
 use crate::line::LineQuality;
 use crate::plan::next;
 use crate::policy::Policy;
 use crate::rules::proves;
+use crate::stored::LAST_RELEASED_RULES;
 use crate::time::MonoMs;
 use TrialResult::{RolledBack, Unverified, Verified};
 
@@ -330,4 +331,51 @@ fn a_full_line_excuses_silent_servers_but_no_move_after_which_nothing_is_answere
     assert_eq!(office.run(is_filtered), []);
     assert!(!office.warns());
     assert_eq!(office.drained(is_filtered), [RolledBack; 2]);
+}
+
+/// Its first gateway was drained after its users had gone home. They are back now.
+fn drained_while_idle() -> Office {
+    let mut office = Office::new(&with_subnets(), 1_000, 3);
+    office.servers = 0;
+    for _ in 0..=RECENT_MS / WATCHED_MS {
+        office.run(NOTHING);
+    }
+    assert_eq!(office.drained(NOTHING), [Unverified; 2]);
+
+    office.servers = 3;
+    office
+}
+
+#[test]
+fn an_idle_route_is_judged_by_its_first_users() {
+    proves("trial.first-users");
+    for (name, drops) in [FAULTS[0], FAULTS[1], FAULTS[4]] {
+        let mut office = drained_while_idle();
+        let causes = office.run(|hop| hop.gateway == 2 && drops(hop));
+
+        assert_eq!(causes.first(), Some(&Cause::TakenBack), "{name}");
+        assert_eq!(office.cluster.path_of(1), tunnel(1), "{name}");
+        assert_eq!(result(&office.cluster, 1), Some(RolledBack), "{name}");
+    }
+}
+
+#[test]
+fn after_its_first_replies_no_failure_rolls_a_route_back() {
+    proves("trial.first-users");
+    let mut office = drained_while_idle();
+    assert_eq!(office.run(NOTHING), []);
+    assert_eq!(office.run(FAULTS[4].1), []);
+}
+
+#[test]
+fn the_rules_of_the_last_release_refuse_a_rollback_after_the_trial() {
+    let office = drained_while_idle();
+    let seen = answered(&office.cluster).loses_attempts(2, 2_000, true);
+
+    for (rules, is_accepted) in [(office.cluster.state.rules_version, true), (LAST_RELEASED_RULES, false)] {
+        let mut cluster = office.cluster.clone();
+        cluster.state.rules_version = rules;
+        let back = set(1, Some(eni(2)), 1);
+        assert_eq!(cluster.intends(back, Cause::TakenBack, &seen).is_ok(), is_accepted, "{rules}");
+    }
 }

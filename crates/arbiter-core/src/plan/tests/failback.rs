@@ -1,8 +1,11 @@
+use super::trials::{acts, answered};
 use super::{add_session, away};
 use crate::command::{Cause, Outcome};
 use crate::evidence::Evidence;
 use crate::evidence::Verdict::{Down, Unknown, Up};
-use crate::fixture::{Cluster, LONG_MS, a_route, policy_with, route, set, tunnel};
+use crate::fixture::{
+    Cluster, LONG_MS, a_route, policy_with, policy_with_direct_connect, route, set, tunnel,
+};
 use crate::health::Code;
 use crate::rules::proves;
 
@@ -129,4 +132,24 @@ fn a_route_waits_after_a_fault_that_only_the_session_has_shown() {
     let withdrawn = Evidence::healthy(&policy).points_at(1, 2).says(1, "session", Unknown, 100);
     assert_eq!(cluster.after(200).action_for(1, &withdrawn), HOME);
     assert_eq!(cluster.after(30_000).action_for(1, &withdrawn), home());
+}
+
+#[test]
+fn a_route_returns_to_direct_connect_with_the_replies_to_its_users() {
+    proves("choose.rejoins-replies");
+    let mut policy = policy_with_direct_connect();
+    policy.routes.iter_mut().for_each(|route| route.paths.rotate_right(1));
+    add_session(&mut policy, 1);
+    let mut cluster = Cluster::formed(&policy);
+    let link = |cluster: &Cluster, state, for_ms| {
+        (1..=3).fold(answered(cluster), |seen, node| seen.says(node, "inner-9", state, for_ms))
+    };
+    assert_eq!(acts(&mut cluster, |cluster| link(cluster, Down, 0)), [Cause::Failover; 2]);
+
+    cluster.after(10_000);
+    let repaired = link(&cluster, Up, 2_000);
+    assert_eq!(cluster.action_for(1, &repaired), HOME, "it is idle");
+
+    let unanswered = repaired.connects(2, 5_000).loses_attempts(1, 2_000, true);
+    assert_eq!(cluster.action_for(1, &unanswered), Some((tunnel(9), Cause::Failback)));
 }

@@ -42,10 +42,10 @@ impl Installation {
         matches!(self, Self::InitHost | Self::StackHost)
     }
 
-    /// `init` takes no host with a shared address, and the example has none. The last three sites are set up by hand.
+    /// The example has no shared address. The last three sites are set up by hand.
     fn fits(self, site: SiteKind) -> bool {
         match site {
-            SiteKind::Address => !matches!(self, Self::InitHost | Self::Example),
+            SiteKind::Address => self != Self::Example,
             SiteKind::DirectConnect => self == Self::Example,
             SiteKind::Follower | SiteKind::TwoSites => !matches!(self, Self::Stack | Self::StackHost),
             SiteKind::Static | SiteKind::Pings | SiteKind::Bfd | SiteKind::Bgp | SiteKind::Masquerade => true,
@@ -141,12 +141,14 @@ impl Cell {
             Random::new(seed_of(&format!("{}/{}/{}", name(installation), name(site), event.name)), 0);
         let filtering = random.pick(Filtering::value_variants())?;
 
+        let users = random.pick(Users::value_variants())?;
+
         let cell = Self {
             installation,
             site,
             event,
             filtering: if site == SiteKind::Address { Filtering::Open } else { filtering },
-            users: random.pick(Users::value_variants())?,
+            users: if event.has_late_users { Users::Connecting } else { users },
             subnets: random.pick(&SUBNETS)?,
         };
         cell.can_occur().then_some(cell)

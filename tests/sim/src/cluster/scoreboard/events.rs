@@ -16,6 +16,9 @@ const LONG_MS: u64 = 200_000;
 /// When an operator gives the first command.
 pub const ORDERED_AT_MS: u64 = 30_000;
 
+/// When late users return. The trial of an idle route is over by then.
+pub const USERS_RETURN_MS: u64 = ORDERED_AT_MS + 6_000;
+
 /// How long a gateway is drained, or away for a reboot.
 pub const AWAY_MS: u64 = 40_000;
 
@@ -77,9 +80,12 @@ pub struct Event {
     pub order: Option<Order>,
     /// The routers ping, and need much longer than usual to give up a tunnel.
     pub has_slow_routers: bool,
+    /// The users connect at the start, and then again only when the trial of the operator's move is over.
+    pub has_late_users: bool,
 }
 
-const NOTHING: Event = Event { name: "", always: None, spans: &[], order: None, has_slow_routers: false };
+const NOTHING: Event =
+    Event { name: "", always: None, spans: &[], order: None, has_slow_routers: false, has_late_users: false };
 
 const fn lasting(trouble: Trouble, for_ms: u64) -> Span {
     Span { trouble, from_ms: 0, for_ms }
@@ -173,6 +179,11 @@ pub static EVENTS: &[Event] = &[
     drain("drain-onto-no-return-route", &[at_standby(Defect::NoReturnRoute)]),
     drain("drain-onto-router-drops-syns", &[at_standby(Defect::RouterDropsSyns)]),
     drain("drain-onto-router-lan-down", &[at_standby(Defect::RouterLanDown)]),
+    Event { has_late_users: true, ..drain("quiet-drain", &[]) },
+    Event {
+        has_late_users: true,
+        ..drain("quiet-drain-onto-drops-subnet", &[at_standby(Defect::DropsSubnet)])
+    },
 ];
 
 /// These concern no gateway, so Direct Connect has them too.
@@ -193,9 +204,9 @@ impl Event {
             Trouble::Gateway(_, Defect::BirdStopped) => site == SiteKind::Bgp,
             Trouble::ProbedHostDown => installation.has_host(),
             Trouble::Filter(Filter::DropsLargePings | Filter::RoutersClosePort) => {
-                has_forwarded_probes(installation, site)
+                installation != Installation::Example
             }
-            Trouble::Filter(_) => installation.has_host() && has_forwarded_probes(installation, site),
+            Trouble::Filter(_) => installation.has_host(),
             Trouble::Gateway(..) | Trouble::SubnetBlocked | Trouble::SiteDark | Trouble::FirstTargetDown => {
                 true
             }
@@ -223,14 +234,10 @@ impl Event {
                 Defect::ForwardingOff if installation != Installation::Example => false,
                 Defect::LinkCut | Defect::LinkLoses(_) => site == SiteKind::Address,
                 Defect::NoReturnRoute | Defect::RouterDropsSyns | Defect::RouterLanDown => true,
-                _ => !has_forwarded_probes(installation, site),
+                _ => installation == Installation::Example || site == SiteKind::Address,
             },
             _ => false,
         };
         self.troubles().any(is_hidden)
     }
-}
-
-fn has_forwarded_probes(installation: Installation, site: SiteKind) -> bool {
-    installation != Installation::Example && site != SiteKind::Address
 }

@@ -22,7 +22,7 @@ pub struct Twins {
 }
 
 /// `docs/safety.md` describes each pair, and the step that tells its worlds apart.
-pub const IMPOSSIBLE: [Twins; 2] = [
+pub const IMPOSSIBLE: [Twins; 4] = [
     Twins {
         leave: "init/pings/gateway-dead/firewalls/idle/2",
         stay: "init/pings/node-cut-off/firewalls/idle/2",
@@ -31,12 +31,16 @@ pub const IMPOSSIBLE: [Twins; 2] = [
         leave: "init/static/link-loses-20/open/idle/2",
         stay: "init/static/link-loses-20/firewalls/idle/2",
     },
+    Twins { leave: "init/static/drain/open/idle/2", stay: "init/static/drain/firewalls/idle/2" },
+    Twins { leave: "example/bfd/drain/open/idle/2", stay: "example/bfd/drain-onto-drops-all/open/idle/2" },
 ];
 
 impl Twins {
     pub fn prove(&self) -> anyhow::Result<()> {
         let (leave, stay): (Cell, Cell) = (self.leave.parse()?, self.stay.parse()?);
-        ensure!(staying_loses(leave, Ordering::Greater)?, "a move does not help in {leave}");
+        // An operator's order is reason enough for a move that costs nothing.
+        let gain = if leave.event.order.is_some() { Ordering::Equal } else { Ordering::Greater };
+        ensure!(staying_loses(leave, gain)?, "a move does not help in {leave}");
         ensure!(staying_loses(stay, Ordering::Less)?, "a move does no harm in {stay}");
 
         let seed = leave.seed();
@@ -48,7 +52,7 @@ impl Twins {
     }
 }
 
-/// Whether a route that stays always loses more, or less, than one that moves.
+/// Whether a route that stays always loses more, as much, or less than one that moves.
 fn staying_loses(cell: Cell, wanted: Ordering) -> anyhow::Result<bool> {
     let ends_ms = SETTLED_MS + cell.event.ends_ms();
     let (subnets, ..) =

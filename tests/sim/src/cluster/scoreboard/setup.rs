@@ -3,7 +3,8 @@
 //! The tests of `init` and of the stack keep the files in `tests/sim/installations` equal to what these write.
 
 use super::cell::{Cell, Filtering, Installation, SiteKind, Users};
-use super::events::Trouble;
+use super::events::{Trouble, USERS_RETURN_MS};
+use super::play::SETTLED_MS;
 use crate::cluster::counters::Counters;
 use crate::cluster::installation::PROBED_HOST;
 use crate::cluster::lines::Lines;
@@ -18,6 +19,7 @@ use arbiter_core::policy::{Policy, Probe, ProbeKind, Receiver, ReceiverKind, Rou
 use arbiter_reference::receiver;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// Two hosts behind the routers.
@@ -33,6 +35,9 @@ const LINE: Line = Line { capacity_kbit: 50_000, queue_ms: 30, round_trip_ms: 30
 
 /// What a subnet with users sends each second.
 const PACKETS: u64 = 60;
+
+/// When late users send nothing. It is long enough for the cluster to take their routes for idle.
+const QUIET_MS: Range<u64> = 10_000..SETTLED_MS + USERS_RETURN_MS;
 
 /// What `docs/bfd.md` tells users to add.
 const BFD: &str = r#"
@@ -92,11 +97,13 @@ impl Setup {
             Users::Connecting => Counters::steady(PACKETS, true),
             Users::Calling => Counters::steady(PACKETS, false),
         };
+        let quiet_ms = if self.cell.event.has_late_users { QUIET_MS } else { 0..0 };
+
         Surroundings {
             lines: Some(self.lines(self.site())),
             link: self.has_detours.then_some(link),
             lends_addresses: true,
-            counters: Some(counters),
+            counters: Some(counters.quiet_during(quiet_ms)),
         }
     }
 

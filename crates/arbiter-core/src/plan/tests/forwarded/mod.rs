@@ -1,5 +1,6 @@
 //! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
 
+mod address;
 mod baseline;
 mod network;
 mod no_host;

@@ -4,7 +4,7 @@ use crate::command::Cause;
 use crate::connections::{LastSeen, Lost, Pair, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, a_route, policy_with, tunnel};
+use crate::fixture::{ADDRESS, Cluster, a_route, policy_with, route, share_address, tunnel};
 use crate::flow::{FlowInputs, Flows, Seen, Watch, WayBack, sentence};
 use crate::forwarded::{Due, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
@@ -78,16 +78,19 @@ impl Network {
     }
 
     pub fn with(change: impl FnOnce(&mut Policy)) -> Self {
-        let policy = policy_with(|policy| {
-            change(policy);
-            policy.routes.push(a_route(3, &[1, 2]));
-            policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![HOST] });
-            for (route, third) in policy.routes.iter_mut().zip(1..) {
-                route.subnets.extend(Destination::parse(&format!("172.16.{third}.0/24")));
-            }
-        });
+        Self::of(&probed(change))
+    }
+
+    /// Only the gateway that has it has a tunnel.
+    pub fn with_address() -> Self {
+        let mut policy = probed(|policy| policy.routes[1] = a_route(2, &[1, 2]));
+        share_address(&mut policy);
+        Self::of(&policy)
+    }
+
+    fn of(policy: &Policy) -> Self {
         let mut network = Self {
-            cluster: Cluster::formed(&policy),
+            cluster: Cluster::formed(policy),
             senders: [1, 2].map(|node| Sender::new(NodeId(node))),
             now: MonoMs(0),
             own_pings: [0; 2],
@@ -149,8 +152,13 @@ impl Network {
     }
 
     pub fn tick(&mut self, gateway: u64, drops: &impl Fn(&Hop) -> bool) {
+        let stands_by = holder(&self.cluster).is_some_and(|(holder, _)| holder != gateway);
         let status = ProbeStatus {
-            state: if gateway == 1 && self.is_first_tunnel_cut { Verdict::Down } else { Verdict::Up },
+            state: if stands_by || gateway == 1 && self.is_first_tunnel_cut {
+                Verdict::Down
+            } else {
+                Verdict::Up
+            },
             packets: self.own_pings,
             congested: self.is_congested,
             ..ProbeStatus::default()
@@ -219,12 +227,36 @@ impl Network {
     }
 }
 
+fn probed(change: impl FnOnce(&mut Policy)) -> Policy {
+    policy_with(|policy| {
+        change(policy);
+        policy.routes.push(a_route(3, &[1, 2]));
+        policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![HOST] });
+        for (route, third) in policy.routes.iter_mut().zip(1..) {
+            route.subnets.extend(Destination::parse(&format!("172.16.{third}.0/24")));
+        }
+    })
+}
+
+/// The gateway that has the shared address, and for how long it has had it.
+fn holder(cluster: &Cluster) -> Option<(u64, u64)> {
+    let assignment = cluster.state.assignments.get(&route(ADDRESS))?;
+    let gateway = if assignment.path == tunnel(1) { 1 } else { 2 };
+    Some((gateway, cluster.state.log_at(cluster.elapsed_ms).since_ms(assignment.since)))
+}
+
 pub(super) fn evidence(cluster: &Cluster, senders: &[Sender; 2], now: MonoMs) -> Evidence {
     let mut evidence = answered(cluster);
     for (node, sender) in (1..).zip(senders) {
         evidence.node(node).forwarded_probes = sender.results().facts_at(now);
     }
-    evidence
+
+    match holder(cluster) {
+        Some((gateway, for_ms)) => {
+            evidence.tunnel(gateway, Verdict::Up, for_ms).tunnel_down(3 - gateway, for_ms)
+        }
+        None => evidence,
+    }
 }
 
 pub(super) fn lose_connections(evidence: &mut Evidence) {

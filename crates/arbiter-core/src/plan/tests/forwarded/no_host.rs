@@ -1,11 +1,12 @@
 //! Forwarded probes that end at the router, because the policy names no host of the site.
 
-use super::{Network, SHOWN_MS, STEADY_MS, evidence};
-use crate::command::{Operation, TrialResult};
+use super::{Hop, Network, SHOWN_MS, STEADY_MS, evidence};
+use crate::command::{Cause, Operation, TrialResult};
 use crate::connections::{Pair, Record, Sample};
 use crate::fixture::{route, tunnel};
 use crate::flow::WayBack;
-use crate::forwarded::TICK_MS;
+use crate::forwarded::{Sender, Stage, TICK_MS};
+use crate::ids::NodeId;
 use crate::plan::tests::trials::{acts, drain, result};
 use crate::policy::ForwardedProbes;
 use crate::rules::proves;
@@ -57,4 +58,19 @@ fn replies_to_users_verify_their_own_route() {
 
     assert_eq!(result(&network.cluster, 1), Some(TrialResult::Verified));
     assert_eq!(result(&network.cluster, 3), Some(TrialResult::Unverified));
+}
+
+#[test]
+fn a_router_that_has_never_answered_the_subnets_rolls_no_drain_back() {
+    proves("forwarded.needs-a-difference");
+    let mut network = Network::steady();
+    Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = Some(ForwardedProbes::default());
+    network.cluster.state.baseline = Arc::default();
+    network.senders = [1, 2].map(|node| Sender::new(NodeId(node)));
+    let ignores = |hop: &Hop| hop.stage == Stage::Returned;
+    network.run(STEADY_MS, ignores);
+
+    network.cluster.told(drain());
+    assert_eq!(network.run(3 * SHOWN_MS, ignores), [Cause::Drain; 2]);
+    assert_eq!(result(&network.cluster, 1), Some(TrialResult::Unverified));
 }

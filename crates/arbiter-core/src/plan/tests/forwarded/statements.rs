@@ -2,7 +2,7 @@
 
 use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
 use crate::command::Cause;
-use crate::fixture::{a_route, route};
+use crate::fixture::{a_route, gateway, route};
 use crate::flow::{Flow, Traffic, Watch};
 use crate::forwarded::{Packet, Stage, TICK_MS};
 use crate::plan::tests::trials::drain;
@@ -37,6 +37,20 @@ fn an_outage_has_its_dates_although_probes_confirm_it_late() {
         let back = watched(&mut network, &mut watch, SHOWN_MS, |_| false);
         assert_eq!(back.flow, Flow::Flows);
         assert!(back.for_ms.abs_diff(SHOWN_MS) <= ERROR_MS, "{back:?}");
+    }
+}
+
+#[test]
+fn the_end_of_a_loss_of_many_subnets_has_its_date_whenever_it_falls() {
+    proves("forwarded.dates");
+    let drops_large_packets = FAULTS[2].1;
+    for ticks in 0..8 {
+        let mut network = Network::with_many_subnets();
+        let mut watch = Watch::default();
+        watched(&mut network, &mut watch, 3 * SHOWN_MS + ticks * TICK_MS, drops_large_packets);
+
+        let back = watched(&mut network, &mut watch, SHOWN_MS, |_| false);
+        assert!(back.for_ms.abs_diff(SHOWN_MS) <= ERROR_MS, "{ticks}: {back:?}");
     }
 }
 
@@ -86,7 +100,10 @@ fn a_silence_stops_no_route_if_a_gateway_that_is_cut_off_may_deliver_the_replies
     let mut seen = network.seen(&network.cluster).dead(2, STEADY_MS);
     lose_connections(&mut seen);
 
-    assert_ne!(network.flows(&seen)[&route(1)].flow, Flow::Stopped);
+    assert_eq!(network.flows(&seen)[&route(1)].flow, Flow::Unknown);
+
+    seen.instances.entry(gateway(2)).and_modify(|instance| instance.impaired = true);
+    assert_eq!(network.flows(&seen)[&route(1)].flow, Flow::Stopped, "EC2 says that it is dead");
 }
 
 #[test]
@@ -100,8 +117,7 @@ fn a_silence_stops_no_route_if_it_may_be_another_ones() {
     lose_connections(&mut seen);
 
     let flows = network.flows(&seen);
-    assert_ne!(flows[&route(1)].flow, Flow::Stopped);
-    assert_ne!(flows[&route(3)].flow, Flow::Stopped);
+    assert_eq!([1, 3].map(|n| flows[&route(n)].flow), [Flow::Unknown; 2]);
 }
 
 #[test]
