@@ -591,7 +591,7 @@ rules! {
     "trial.rolls-back":
         "A planned move after which probes or connection attempts fail is rolled back, with all routes without a probe that have made the same move."
     "trial.first-users":
-        "A move that an operator has asked for, and that was kept without evidence, is rolled back if the route's first users fail."
+        "A move away from home that an operator has asked for, and that was kept without evidence, is rolled back if the route's first users fail."
     "trial.fails-before-move":
         "No planned move goes to a gateway that has ceased to forward the pings of another one. Its routes leave if their answers can."
     "trial.avoids-failed-path":

@@ -51,13 +51,18 @@ pub(super) struct Shared {
 
 impl Shared {
     fn confirm_loss(&mut self, reach: Reach, at: MonoMs) {
-        self.confirmed_losses.retain(|(known, _)| *known != reach);
+        self.confirmed_losses.retain(|(known, _)| !is_same_loss(*known, reach));
         self.confirmed_losses.push((reach, at));
     }
 
     fn loss_confirmed(&self, reach: Reach) -> Option<MonoMs> {
-        self.confirmed_losses.iter().find(|(known, _)| *known == reach).map(|(_, at)| *at)
+        self.confirmed_losses.iter().find(|(known, _)| is_same_loss(*known, reach)).map(|(_, at)| *at)
     }
+}
+
+/// A loss on the way out through the gateway is the same, whichever replies come.
+fn is_same_loss(one: Reach, other: Reach) -> bool {
+    one == other || one.forwarded == other.forwarded && one.forwarded != Packets::ALL
 }
 
 #[derive(Debug, Default)]

@@ -4,6 +4,7 @@ use super::{Plan, Situation};
 use crate::assessment::{Assessment, Assessments, Fault, Gap, Place, Source};
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
+use crate::policy::Policy;
 use crate::verdict::{Freshness, freshness};
 use std::collections::BTreeSet;
 
@@ -17,7 +18,8 @@ pub(super) fn alarms(situation: &Situation<'_>, plan: &mut Plan) {
         .assignments
         .iter()
         .filter_map(|(route, assignment)| plan.assessment(route, &assignment.path));
-    let silent_hosts: BTreeSet<Alarm> = in_use.filter_map(of_silent_host).collect();
+    let silent_hosts: BTreeSet<Alarm> =
+        in_use.filter_map(|assessment| of_silent_host(&situation.state.policy, assessment)).collect();
     plan.alarms.extend(silent_hosts);
 
     plan.alarms.extend(of_gateways(situation));
@@ -49,16 +51,18 @@ fn of_fault(fault: &Fault) -> Alarm {
     Alarm::new(Code::PathAvoided, &fault.path, fault.to_string()).with_remedy(remedy)
 }
 
-fn of_silent_host(assessment: &Assessment) -> Option<Alarm> {
+fn of_silent_host(policy: &Policy, assessment: &Assessment) -> Option<Alarm> {
     let Assessment::Unmeasured(Gap::HostSilent { host, .. }) = assessment else { return None };
     let alarm = Alarm::new(
         Code::Unmeasured,
         host.to_string(),
         "some or all probes of this host get no reply on any path",
     );
-    Some(alarm.with_remedy(
-        "check that host and the site's LAN, or add another one to `hosts` in `[forwarded_probes]`",
-    ))
+    Some(alarm.with_remedy(if policy.is_probed_host(*host) {
+        "check that host and the site's LAN, or add another one to `hosts` in `[forwarded_probes]`"
+    } else {
+        "check whether the far end of the tunnel filters large pings or SYNs, or name a host behind it in `hosts` of `[forwarded_probes]`"
+    }))
 }
 
 fn of_gateways(situation: &Situation<'_>) -> Vec<Alarm> {

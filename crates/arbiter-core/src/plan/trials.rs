@@ -3,7 +3,7 @@
 //! ```text
 //!  a planned move ─► open ─┬─ its traffic flows after the move ──► verified
 //!                          ├─ its traffic has stopped, or its probes don't pass ──► back; rolled back, and the path is held down
-//!                          └─ nothing can tell ───► unverified ─► its first users all fail ─► back, if an operator has asked for it
+//!                          └─ nothing can tell ───► unverified ─► its first users all fail ─► back, if an operator has sent it away
 //! ```
 
 use super::findings::{Finding, Judge};
@@ -115,6 +115,11 @@ fn reconsider<'a>(judge: &Judge<'a>, route: &'a Route, trials: &mut Trials) {
     let state = judge.situation.state;
     let Some(assignment) = state.assignments.get(&route.id) else { return };
     let Some(trial) = assignment.unverified_request() else { return };
+
+    if route.address().is_none() && route.paths.first() == Some(&trial.to) {
+        // One dead server must not drive a route from home, for example after a drill.
+        return;
+    }
 
     // Somebody may be at work on the old gateway by now.
     let may_return = judge.plan.can_take(&trial.from)

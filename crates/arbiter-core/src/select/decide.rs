@@ -12,6 +12,7 @@ use crate::plan::{Choice, Plan, Situation};
 use crate::planted::{Bug, planted};
 use crate::policy::Route;
 use crate::time::HumanMs;
+use crate::verdict::route::is_forwarded;
 use std::cmp::Ordering;
 
 pub(crate) struct Decision {
@@ -186,6 +187,7 @@ impl<'a> Selector<'a> {
                 Vec::from_iter(here.fault().map(ToString::to_string))
             }
             Cause::Rescue => Vec::from_iter(self.say_suspicion(here)),
+            Cause::UnknownGrace => here.says().chain(self.say_lost_pings(here)).collect(),
             Cause::Drain => Vec::from_iter(self.say_drain(here)),
             Cause::Pin | Cause::Switchover => vec![format!("an operator asked for {id}")],
             Cause::Follow => Vec::from_iter(self.say_followed()),
@@ -216,6 +218,12 @@ impl<'a> Selector<'a> {
                 format!("{id} is Up, but probe {probe} has had no answer for {}", HumanMs(*for_ms))
             }
         })
+    }
+
+    fn say_lost_pings(&self, here: &Candidate<'a>) -> Option<String> {
+        let Situation { state, evidence, .. } = *self.subject.situation;
+        let passes = is_forwarded(&state.policy, evidence, here.id())?;
+        (!passes).then(|| format!("the pings of another gateway no longer pass {}", here.id()))
     }
 
     fn say_drain(&self, here: &Candidate<'a>) -> Option<String> {

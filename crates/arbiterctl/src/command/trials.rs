@@ -63,7 +63,8 @@ pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = Str
         (TrialResult::Verified, "verified, because traffic flows after the move"),
         (
             TrialResult::Unverified,
-            "unverified, because no probe or connection could tell whether traffic flows",
+            "unverified, because no probe or connection could tell whether traffic flows. A move away from home is still rolled back if the \
+             first connections fail",
         ),
     ];
     results.into_iter().filter_map(move |(result, words)| {

@@ -333,13 +333,18 @@ fn a_full_line_excuses_silent_servers_but_no_move_after_which_nothing_is_answere
     assert_eq!(office.drained(is_filtered), [RolledBack; 2]);
 }
 
-/// Its first gateway was drained after its users had gone home. They are back now.
-fn drained_while_idle() -> Office {
+fn after_hours() -> Office {
     let mut office = Office::new(&with_subnets(), 1_000, 3);
     office.servers = 0;
     for _ in 0..=RECENT_MS / WATCHED_MS {
         office.run(NOTHING);
     }
+    office
+}
+
+/// Its users are back now.
+fn drained_while_idle() -> Office {
+    let mut office = after_hours();
     assert_eq!(office.drained(NOTHING), [Unverified; 2]);
 
     office.servers = 3;
@@ -364,6 +369,19 @@ fn after_its_first_replies_no_failure_rolls_a_route_back() {
     proves("trial.first-users");
     let mut office = drained_while_idle();
     assert_eq!(office.run(NOTHING), []);
+    assert_eq!(office.run(FAULTS[4].1), []);
+}
+
+#[test]
+fn a_move_home_is_final() {
+    proves("trial.first-users");
+    let mut office = after_hours();
+    for path in [tunnel(2), tunnel(1)] {
+        office.cluster.told(Operation::Switchover { route: route(1), path, reason: String::new() });
+        assert_eq!(office.run(NOTHING), [Cause::Switchover]);
+    }
+
+    office.servers = 3;
     assert_eq!(office.run(FAULTS[4].1), []);
 }
 

@@ -68,6 +68,11 @@ fn lost_pings_through_the_gateway_of_a_silent_node_end_its_grace() {
 
     evidence.node(2).link_pings.insert(tunnel(1), false);
     assert_eq!(cluster.action_for(1, &evidence), Some((tunnel(2), Cause::UnknownGrace)));
+    let reasons = cluster.only_action(&evidence).reasons;
+    assert!(
+        reasons.contains(&"the pings of another gateway no longer pass tunnel-1".to_owned()),
+        "{reasons:?}"
+    );
 
     for (rules, is_accepted) in [(cluster.state.rules_version, true), (LAST_RELEASED_RULES, false)] {
         let mut cluster = cluster.clone();

@@ -230,7 +230,8 @@ impl Network {
 fn probed(change: impl FnOnce(&mut Policy)) -> Policy {
     policy_with(|policy| {
         change(policy);
-        policy.routes.push(a_route(3, &[1, 2]));
+        let place = policy.routes.len().min(2);
+        policy.routes.insert(place, a_route(3, &[1, 2]));
         policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![HOST] });
         for (route, third) in policy.routes.iter_mut().zip(1..) {
             route.subnets.extend(Destination::parse(&format!("172.16.{third}.0/24")));

@@ -1,10 +1,11 @@
 //! What is said of traffic, and since when.
 
+use super::network::HOST;
 use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
 use crate::command::Cause;
 use crate::fixture::{a_route, gateway, route};
 use crate::flow::{Flow, Traffic, Watch};
-use crate::forwarded::{Packet, Stage, TICK_MS};
+use crate::forwarded::{Packet, Role, Stage, TICK_MS};
 use crate::plan::tests::trials::drain;
 use crate::rules::proves;
 use std::sync::Arc;
@@ -44,13 +45,17 @@ fn an_outage_has_its_dates_although_probes_confirm_it_late() {
 fn the_end_of_a_loss_of_many_subnets_has_its_date_whenever_it_falls() {
     proves("forwarded.dates");
     let drops_large_packets = FAULTS[2].1;
-    for ticks in 0..8 {
-        let mut network = Network::with_many_subnets();
-        let mut watch = Watch::default();
-        watched(&mut network, &mut watch, 3 * SHOWN_MS + ticks * TICK_MS, drops_large_packets);
+    for ticks in (0..80).step_by(7) {
+        let mut network = Network::with(|policy| policy.routes.extend((4..=20).map(|n| a_route(n, &[2, 1]))));
+        network.measure_for(3 * SHOWN_MS + ticks * TICK_MS, drops_large_packets);
+        network.measure_for(SHOWN_MS, |_| false);
 
-        let back = watched(&mut network, &mut watch, SHOWN_MS, |_| false);
-        assert!(back.for_ms.abs_diff(SHOWN_MS) <= ERROR_MS, "{ticks}: {back:?}");
+        let results = network.senders[0].results().facts_at(network.now).measured;
+        for result in
+            results.iter().filter(|result| result.outcome.role == Role::InUse && result.key.target == HOST)
+        {
+            assert!(result.changed_ms.abs_diff(SHOWN_MS) <= ERROR_MS, "{ticks}: {result:?}");
+        }
     }
 }
 
