@@ -1,6 +1,6 @@
 //! A sample of the scoreboard, and the proofs of its impossible cells. `scripts/sim --scoreboard` plays all cells.
 
-use arbiter_sim::cluster::scoreboard::{Cell, IMPOSSIBLE, Record, Twins, score};
+use arbiter_sim::cluster::scoreboard::{Cell, Record, Twins, score, twin_of};
 
 /// A prime, so that the sample has all installations and sites.
 const ONE_IN: usize = 53;
@@ -24,20 +24,37 @@ fn a_sample_of_the_other_cells_is_as_recorded() {
     assert_eq!(objections(Cell::all().unwrap().into_iter().rev().step_by(ONE_IN)).unwrap(), [""; 0]);
 }
 
+const DEAD: &str = "init/pings/gateway-dead/firewalls/idle/2";
+const CUT_OFF: &str = "init/pings/node-cut-off/firewalls/idle/2";
+
+fn flaw(leave: &str, stay: &str) -> anyhow::Result<Option<String>> {
+    Ok(Twins { leave: leave.parse()?, stay: stay.parse()? }.flaw()?)
+}
+
 #[test]
-fn each_impossible_cell_has_its_proof() {
-    IMPOSSIBLE.iter().for_each(|twins| twins.prove().unwrap());
+fn each_pair_of_the_manual_has_its_proof() {
+    for (leave, stay) in [
+        (DEAD, CUT_OFF),
+        ("init/static/drain/open/idle/2", "init/static/drain/firewalls/idle/2"),
+        ("example/bfd/drain/open/idle/2", "example/bfd/drain-onto-drops-all/open/idle/2"),
+    ] {
+        let twin = twin_of(stay.parse().unwrap()).unwrap();
+        assert_eq!(twin.map(|twin| twin.to_string()).as_deref(), Some(leave));
+    }
+
+    let lossy =
+        ["open", "firewalls"].map(|filtering| format!("init/static/link-loses-20/{filtering}/idle/2"));
+    assert_eq!(flaw(&lossy[0], &lossy[1]).unwrap(), None);
 }
 
 #[test]
 fn worlds_that_differ_in_a_probe_or_need_the_same_action_prove_nothing() {
-    let (cut_off, dead) = (IMPOSSIBLE[0].stay, IMPOSSIBLE[0].leave);
     for (leave, stay, says) in [
-        ("init/pings/link-cut/firewalls/idle/2", cut_off, "the nodes can tell"),
-        (dead, "init/pings/node-cut-off/open/idle/2", "a move does no harm"),
-        ("init/static/gateway-dead/firewalls/idle/2", cut_off, "a move does not help"),
+        ("init/pings/link-cut/firewalls/idle/2", CUT_OFF, "the nodes can tell"),
+        (DEAD, "init/pings/node-cut-off/open/idle/2", "a move does no harm"),
+        ("init/static/gateway-dead/firewalls/idle/2", CUT_OFF, "a move does not help"),
     ] {
-        let error = Twins { leave, stay }.prove().unwrap_err().to_string();
-        assert!(error.contains(says), "{error}");
+        let flaw = flaw(leave, stay).unwrap().unwrap();
+        assert!(flaw.contains(says), "{flaw}");
     }
 }

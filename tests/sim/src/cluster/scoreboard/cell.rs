@@ -27,6 +27,10 @@ pub const SEEN_IN_THE_LAB: [&str; 14] = [
     "init/pings/gateway-replaced/open/connecting/2",
 ];
 
+/// EC2 needs longer for so many routes than the fault lasts.
+const LARGE: [&str; 2] =
+    ["init/static/blip/firewalls/connecting/60", "example/bfd/link-flaps/firewalls/connecting/100"];
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Installation {
     Init,
@@ -106,7 +110,8 @@ pub struct Cell {
 impl Cell {
     /// Each event in each installation at each site where it can occur.
     pub fn all() -> anyhow::Result<Vec<Self>> {
-        let mut cells = Self::seen_in_the_lab()?;
+        let mut cells: Vec<Self> =
+            SEEN_IN_THE_LAB.into_iter().chain(LARGE).map(str::parse).collect::<anyhow::Result<_>>()?;
         for &installation in Installation::value_variants() {
             for &site in SiteKind::value_variants() {
                 let of_events = EVENTS.iter().filter_map(|event| Self::spread(installation, site, event));

@@ -221,6 +221,18 @@ impl Event {
         is_played && self.troubles().all(meets_something)
     }
 
+    /// An event that the nodes may take for this one, and in which the routes should leave.
+    pub fn look_alike(&'static self) -> Option<&'static Self> {
+        let name = match self.name {
+            "node-cut-off" => "gateway-dead",
+            "node-stopped" => "node-stopped-then-cut",
+            "quiet-drain-onto-drops-subnet" => "quiet-drain",
+            name if name.starts_with("drain-onto-") => "drain",
+            _ => return self.order.map(|_| self),
+        };
+        EVENTS.iter().find(|event| event.name == name)
+    }
+
     /// When all is repaired, and the operator is done.
     pub fn ends_ms(&self) -> u64 {
         let of_order = self.order.map(|_| ORDERED_AT_MS + AWAY_MS);

@@ -1,59 +1,72 @@
 //! Cells in which no planner can be right, each with its proof: a twin that looks alike to the nodes, and needs the opposite action.
 
-use super::cell::Cell;
+use super::cell::{Cell, Filtering, SiteKind};
 use super::play::{SETTLED_MS, play};
 use super::script::Routing;
 use super::setup::Setup;
 use crate::cluster::sim::Sim;
-use anyhow::ensure;
 use arbiter_core::evidence::{Evidence, NodeFacts};
 use arbiter_core::ids::NodeId;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::io;
 
 /// When the nodes are asked what they see. By the first time all probes have decided, and at the last one the event still goes on.
 const ASKED_AFTER_MS: [u64; 5] = [15_000, 25_000, 35_000, 45_000, 55_000];
 
+/// `docs/safety.md` describes the kinds of pairs, and the step that tells their worlds apart.
 pub struct Twins {
     /// The route of the first subnet must leave in this cell,
-    pub leave: &'static str,
+    pub leave: Cell,
     /// and must stay in this one.
-    pub stay: &'static str,
+    pub stay: Cell,
 }
 
-/// `docs/safety.md` describes each pair, and the step that tells its worlds apart.
-pub const IMPOSSIBLE: [Twins; 4] = [
-    Twins {
-        leave: "init/pings/gateway-dead/firewalls/idle/2",
-        stay: "init/pings/node-cut-off/firewalls/idle/2",
-    },
-    Twins {
-        leave: "init/static/link-loses-20/open/idle/2",
-        stay: "init/static/link-loses-20/firewalls/idle/2",
-    },
-    Twins { leave: "init/static/drain/open/idle/2", stay: "init/static/drain/firewalls/idle/2" },
-    Twins { leave: "example/bfd/drain/open/idle/2", stay: "example/bfd/drain-onto-drops-all/open/idle/2" },
-];
-
 impl Twins {
-    pub fn prove(&self) -> anyhow::Result<()> {
-        let (leave, stay): (Cell, Cell) = (self.leave.parse()?, self.stay.parse()?);
+    /// The first claim that is not true of them. `None` if they prove each other impossible.
+    pub fn flaw(&self) -> io::Result<Option<String>> {
+        let Self { leave, stay } = *self;
         // An operator's order is reason enough for a move that costs nothing.
         let gain = if leave.event.order.is_some() { Ordering::Equal } else { Ordering::Greater };
-        ensure!(staying_loses(leave, gain)?, "a move does not help in {leave}");
-        ensure!(staying_loses(stay, Ordering::Less)?, "a move does no harm in {stay}");
+        if !staying_loses(leave, gain)? {
+            return Ok(Some(format!("a move does not help in {leave}")));
+        }
+        let resets = stay.site == SiteKind::Masquerade && stay.event.order.is_none();
+        if !staying_loses(stay, if resets { Ordering::Equal } else { Ordering::Less })? {
+            return Ok(Some(format!("a move does no harm in {stay}")));
+        }
 
         let seed = leave.seed();
         for (one, other) in sights(leave, seed)?.into_iter().zip(sights(stay, seed)?) {
-            ensure!(!one.is_empty(), "no majority works in {leave}");
-            ensure!(one == other, "the nodes can tell {leave} from {stay}:\n{one:#?}\n{other:#?}");
+            if one.is_empty() {
+                return Ok(Some(format!("no majority works in {leave}")));
+            }
+            if one != other {
+                return Ok(Some(format!("the nodes can tell {leave} from {stay}:\n{one:#?}\n{other:#?}")));
+            }
         }
-        Ok(())
+        Ok(None)
     }
 }
 
+/// A cell that looks like this one, and in which the route must leave.
+pub fn twin_of(stay: Cell) -> io::Result<Option<Cell>> {
+    let Some(event) = stay.event.look_alike() else { return Ok(None) };
+    let alike = Cell { event, ..stay };
+    let without_firewalls = Cell { filtering: Filtering::Open, ..alike };
+    let with_pinging_routers =
+        (stay.site == SiteKind::Static).then_some(Cell { site: SiteKind::Pings, ..alike });
+
+    for leave in [alike, without_firewalls].into_iter().chain(with_pinging_routers) {
+        if (Twins { leave, stay }).flaw()?.is_none() {
+            return Ok(Some(leave));
+        }
+    }
+    Ok(None)
+}
+
 /// Whether a route that stays always loses more, as much, or less than one that moves.
-fn staying_loses(cell: Cell, wanted: Ordering) -> anyhow::Result<bool> {
+fn staying_loses(cell: Cell, wanted: Ordering) -> io::Result<bool> {
     let ends_ms = SETTLED_MS + cell.event.ends_ms();
     let (subnets, ..) =
         play(cell, &Setup::of(cell)?, cell.seed(), Routing::Static, async |run| run.until(ends_ms).await)?;
@@ -65,7 +78,7 @@ fn staying_loses(cell: Cell, wanted: Ordering) -> anyhow::Result<bool> {
 /// What each node knows that hears a majority. No other one can move a route.
 type Sight = BTreeMap<NodeId, Vec<String>>;
 
-fn sights(cell: Cell, seed: u64) -> anyhow::Result<Vec<Sight>> {
+fn sights(cell: Cell, seed: u64) -> io::Result<Vec<Sight>> {
     let (.., sights) = play(cell, &Setup::of(cell)?, seed, Routing::Cluster, async |run| {
         let mut sights = Vec::new();
         for after_ms in ASKED_AFTER_MS {

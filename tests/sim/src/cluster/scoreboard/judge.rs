@@ -84,7 +84,15 @@ pub struct Score {
     pub at_best: Loss,
     /// Each with a case in words, of the most harmed subnet that has one.
     pub findings: BTreeMap<Finding, String>,
+    /// A cell that proves this one impossible.
+    pub twin: Option<Cell>,
     pub timeline: Vec<(u64, String)>,
+}
+
+impl Score {
+    pub fn does_harm(&self) -> bool {
+        self.findings.keys().any(|finding| finding.is_harm())
+    }
 }
 
 /// All that was seen of a cell. Each list has an entry for each subnet.
@@ -133,6 +141,7 @@ pub fn judge(cell: Cell, seen: Seen) -> Score {
         with_static_routes: Loss::of(&seen.with_static_routes, |subnet| subnet.lost_us),
         at_best: Loss::of(&seen.with_static_routes, |subnet| subnet.least_lost_us),
         findings,
+        twin: None,
         timeline: seen.timeline,
     }
 }

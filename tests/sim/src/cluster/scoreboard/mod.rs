@@ -20,7 +20,7 @@ mod summary;
 mod users;
 
 pub use cell::Cell;
-pub use impossible::{IMPOSSIBLE, Twins};
+pub use impossible::{Twins, twin_of};
 pub use judge::{Finding, Score};
 pub use play::score;
 pub use record::Record;
@@ -37,6 +37,12 @@ pub fn score_all(cells: &[Cell], jobs: usize, mut say: impl FnMut(&Score)) -> io
         // A thousand timelines would fill the memory.
         scores.push(Score { timeline: Vec::new(), ..score });
     };
-    workers::in_order(jobs, cells.len(), || true, |number| score(cells[number]), take)?;
+    workers::in_order(jobs, cells.len(), || true, |number| score_with_twin(cells[number]), take)?;
     Ok(scores)
+}
+
+fn score_with_twin(cell: Cell) -> io::Result<Score> {
+    let score = score(cell)?;
+    let twin = if score.does_harm() { twin_of(cell)? } else { None };
+    Ok(Score { twin, ..score })
 }

@@ -115,6 +115,7 @@ mod tests {
             with_static_routes: Loss::default(),
             at_best: Loss::default(),
             findings: findings.iter().map(|finding| (*finding, String::new())).collect(),
+            twin: None,
             timeline: Vec::new(),
         }
     }

@@ -1,7 +1,7 @@
 //! The scores in words.
 
 use super::cell::{Installation, SiteKind, name};
-use super::judge::{Finding, Score, seconds};
+use super::judge::{Score, seconds};
 use crate::cluster::lost::LostTraffic;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,7 +15,10 @@ impl fmt::Display for Score {
             "{}: the worst subnet loses {cluster}, with static routes {fixed}, at best {best}",
             self.cell
         )?;
-        self.findings.iter().try_for_each(|(finding, case)| write!(f, "\n    {}: {case}", name(*finding)))
+        for (finding, case) in &self.findings {
+            write!(f, "\n    {}: {case}", name(*finding))?;
+        }
+        self.twin.map_or(Ok(()), |twin| write!(f, "\n    it is impossible, because it looks like {twin}"))
     }
 }
 
@@ -27,9 +30,9 @@ pub fn summary(scores: &[Score]) -> String {
     }
 
     let mut lines = vec![
-        "| installation | site | cells | do harm | say an untruth | share of the best choice's gain |"
+        "| installation | site | cells | do harm | of these, impossible | say an untruth | share of the best choice's gain |"
             .to_owned(),
-        "|---|---|---:|---:|---:|---:|".to_owned(),
+        "|---|---|---:|---:|---:|---:|---:|".to_owned(),
     ];
     lines.extend(
         groups.iter().map(|((installation, site), scores)| row(&name(*installation), &name(*site), scores)),
@@ -39,13 +42,14 @@ pub fn summary(scores: &[Score]) -> String {
 }
 
 fn row(installation: &str, site: &str, scores: &[&Score]) -> String {
-    let count =
-        |is_it: fn(&Finding) -> bool| scores.iter().filter(|score| score.findings.keys().any(is_it)).count();
-    let (harmful, untrue) = (count(|finding| finding.is_harm()), count(|finding| !finding.is_harm()));
+    let harmful = scores.iter().filter(|score| score.does_harm()).count();
+    let impossible = scores.iter().filter(|score| score.twin.is_some()).count();
+    let untrue =
+        scores.iter().filter(|score| score.findings.keys().any(|finding| !finding.is_harm())).count();
 
     let lost: LostTraffic = scores.iter().map(|score| lost_traffic(score)).sum();
     let share = lost.avoided_percent().map_or("–".to_owned(), |percent| format!("{percent:.0} %"));
-    format!("| {installation} | {site} | {} | {harmful} | {untrue} | {share} |", scores.len())
+    format!("| {installation} | {site} | {} | {harmful} | {impossible} | {untrue} | {share} |", scores.len())
 }
 
 const fn lost_traffic(score: &Score) -> LostTraffic {
