@@ -162,6 +162,11 @@ fn is_answered_within(within_ms: u64, record: &Record<u64>, seen: &Seen<'_>) -> 
     seen.answered_ms <= waited_ms.min(within_ms)
 }
 
+/// Whether something of this age happened after the site had time to follow a move.
+fn is_settled(age_ms: Option<u64>, moved_ms: u64) -> bool {
+    age_ms.is_some_and(|age_ms| age_ms.saturating_add(SETTLES_MS) <= moved_ms)
+}
+
 struct Placed<'a> {
     route: &'a Route,
     destination: Option<Destination>,
@@ -224,9 +229,11 @@ impl Assessor<'_> {
 
         for seen in pairs {
             let Some(record) = seen.records.get(&self.node) else { continue };
-            let is_answered = !seen.is_inbound
-                && record.attempted.is_some_and(|age_ms| self.is_settled(age_ms.max(seen.answered_ms)));
+            let opened_ms =
+                record.attempted.filter(|_| !seen.is_inbound).map(|age_ms| age_ms.max(seen.answered_ms));
+            let is_answered = is_settled(opened_ms, self.moved_ms);
             connections.has_replies |= is_answered;
+            connections.had_replies |= is_settled(opened_ms, placed.arrived_ms);
             connections.are_verified |= is_answered && self.belongs_to(placed, seen);
 
             let is_news = |lost: &Lost<u64>| {
@@ -388,11 +395,6 @@ impl Assessor<'_> {
         let path = others.find(|path| self.state.policy.node_of_path(path) == Some(seen.answered_at))?;
         let for_ms = lost.first.min(self.moved_ms).saturating_sub(seen.answered_ms);
         (seen.answered_at != self.node && !seen.is_inbound).then(|| Asymmetry { path: path.clone(), for_ms })
-    }
-
-    /// Whether something of this age happened after the site had time to follow.
-    const fn is_settled(&self, age_ms: u64) -> bool {
-        age_ms.saturating_add(SETTLES_MS) <= self.moved_ms
     }
 
     fn may_belong_to(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {

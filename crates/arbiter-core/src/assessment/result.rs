@@ -230,6 +230,8 @@ pub struct Connections {
     pub has_replies: bool,
     /// It can't have been that of another route.
     pub are_verified: bool,
+    /// One was answered after the route's own move, whatever has happened to the path since.
+    pub had_replies: bool,
     /// One has had no reply.
     pub has_losses: bool,
     pub newer_reply: NewerReply,

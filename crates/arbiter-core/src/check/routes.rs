@@ -148,9 +148,7 @@ impl<'a> Case<'a> {
         let stays_closed = assigned.cause.is_some_and(Cause::is_asked_for)
             && self.observed.shared(from).is_some_and(|shared| shared.has_had_its_time())
             && !self.observed.path_is_up(from, 0);
-        let policy = self.observed.policy;
-        let led =
-            policy.routes.iter().filter(|it| policy.moves_with(it).is_some_and(|it| it.id == self.route.id));
+        let led = self.observed.policy.moved_with(self.route);
         let on_their_way =
             led.filter_map(|it| self.state.assignments.get(&it.id)).filter(|it| it.target == assigned.target);
         let mut failures = on_their_way.flat_map(Assignment::failed_calls);

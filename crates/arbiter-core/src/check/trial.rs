@@ -87,7 +87,8 @@ impl<'a> Observed<'a> {
         let Some(trial) = assigned.undoable_trial().filter(|trial| trial.from == back.id) else {
             return false;
         };
-        if self.loses_packets(route, trial) {
+        let is_degraded = self.policy.path(&trial.to).is_some_and(|to| self.line_was_bad_lately(to));
+        if self.loses_packets(route, trial) || route.address().is_some() && is_degraded {
             return true;
         }
         if trial.is_watched() {

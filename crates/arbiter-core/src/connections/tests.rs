@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 const CONNECTS: &[Step] = &[Step::Entered, Step::Forwarded, Step::Answered];
 const UNANSWERED: &[Step] = &[Step::Entered, Step::Forwarded];
+const HOUR_MS: u64 = 3_600_000;
 
 fn pair(subnet: u8, server: u16) -> Pair {
     let [high, low] = server.to_be_bytes();
@@ -122,13 +123,25 @@ fn a_scan_displaces_no_pair_that_is_in_use_and_leaves_room_for_other_subnets() {
 }
 
 #[test]
-fn idle_pairs_make_room_and_are_forgotten_after_an_hour() {
+fn idle_pairs_make_room_and_outlast_a_weekend() {
     let mut tracker = Tracker::default();
     (0..100).for_each(|server| attempt(&mut tracker, pair(1, server), CONNECTS, 0));
     attempt(&mut tracker, pair(1, 100), CONNECTS, RECENT_MS);
 
-    attempt(&mut tracker, pair(1, 0), &[], 3_600_000);
+    attempt(&mut tracker, pair(1, 0), &[], 72 * HOUR_MS);
+    assert_eq!(pairs(&tracker).len(), 64);
+    attempt(&mut tracker, pair(1, 0), &[], 96 * HOUR_MS);
     assert_eq!(pairs(&tracker), [pair(1, 100)]);
+}
+
+#[test]
+fn a_pair_that_fails_for_an_hour_is_forgotten() {
+    let mut tracker = with_losses(UNANSWERED);
+    attempt(&mut tracker, pair(1, 1), UNANSWERED, HOUR_MS);
+    assert_eq!(pairs(&tracker), [pair(1, 1)]);
+
+    attempt(&mut tracker, pair(1, 1), UNANSWERED, HOUR_MS + 5_000);
+    assert_eq!(pairs(&tracker), []);
 }
 
 #[test]

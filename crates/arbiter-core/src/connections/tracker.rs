@@ -11,8 +11,11 @@ use std::sync::Arc;
 /// The pairs that a gateway selects itself: one for each subnet of a large VPC.
 const SELECTED_MAX: usize = 64;
 
-/// A pair that has had no reply for this long is blocked on purpose, or no longer used.
-const REMEMBERED_MS: u64 = 3_600_000;
+/// A pair whose attempts have failed for this long is blocked on purpose.
+const BLOCKED_AFTER_MS: u64 = 3_600_000;
+
+/// Any other pair outlasts a long weekend, because the first users afterwards judge the moves of that time.
+const REMEMBERED_MS: u64 = 4 * 24 * 3_600_000;
 
 /// No working line has a longer round trip. A server repeats a lost SYN-ACK for half a minute.
 const ROUND_TRIP_MAX_MS: u64 = 5_000;
@@ -56,6 +59,11 @@ struct Entry {
 }
 
 impl Entry {
+    fn is_current(&self, now: MonoMs) -> bool {
+        let is_blocked = self.record.lost.is_some_and(|lost| now.since_ms(lost.first) >= BLOCKED_AFTER_MS);
+        !is_blocked && now.since_ms(self.record.answered.unwrap_or(self.added)) < REMEMBERED_MS
+    }
+
     /// Whether its client keeps trying through this gateway.
     fn awaits_reply(&self, now: MonoMs) -> bool {
         let is_open = self.pending.is_some() || self.record.lost.is_some();
@@ -137,8 +145,7 @@ impl Tracker {
     fn expire(&mut self, now: MonoMs) {
         self.overflowed.take_if(|at| now.since_ms(*at) >= 2 * RETRANSMITTED_MS);
         self.attempts.retain(|_, at| now.since_ms(*at) < ROUND_TRIP_MAX_MS);
-        self.entries
-            .retain(|_, entry| now.since_ms(entry.record.answered.unwrap_or(entry.added)) < REMEMBERED_MS);
+        self.entries.retain(|_, entry| entry.is_current(now));
 
         for Entry { record, pending, .. } in self.entries.values_mut() {
             if let Some(overdue) = pending.take_if(|pending| now.since_ms(pending.at) >= RETRANSMITTED_MS) {

@@ -1,16 +1,14 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::assessment::{Assessment, Fault, Gap, NewerReply, Replies};
+use crate::assessment::{Assessment, Fault, NewerReply, Replies};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Path, Route, Target};
-use crate::return_path::Site;
 use crate::select::{Groups, Hold};
 use crate::state::ClusterState;
-use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -196,27 +194,6 @@ impl Plan {
                 (self.groups.is_untold(route) || other.gateway.is_none()) && (has_none || lacks_replies)
             }
         }
-    }
-
-    /// Whether a route has left such a path so long ago, and the return traffic has not followed in time.
-    pub(crate) fn has_left_its_return_traffic(
-        &self,
-        route: &RouteId,
-        from: &PathId,
-        to: &PathId,
-        arrived_ms: u64,
-    ) -> bool {
-        let unknown_ms = self.paths.get(from).map_or(0, |judged| judged.for_ms);
-        let loses_probes =
-            self.assessment(route, to) == Some(&Assessment::Unmeasured(Gap::NoReply { is_in_use: true }));
-        let mut connections =
-            self.paths.get(to).into_iter().flat_map(|judged| judged.assessed.connections.values());
-
-        let is_signalled = self.groups.site(route) == Some(Site::FollowsRoute);
-        unknown_ms >= SITE_FOLLOWS_MS
-            && (arrived_ms >= SITE_FOLLOWS_MS || !is_signalled)
-            && self.keeps_return_traffic(route, from)
-            && (loses_probes || connections.any(|connections| connections.lack_return_traffic))
     }
 
     /// Whether the path is `Up` or `Unknown`.

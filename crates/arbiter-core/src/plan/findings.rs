@@ -10,6 +10,7 @@ use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::forwarded::{Loss, loss_of};
 use crate::ids::{NodeId, PathId, RouteId};
+use crate::line::LineQuality;
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
 use crate::probe::ProbeTiming;
@@ -17,7 +18,7 @@ use crate::return_path;
 use crate::state::{Assignment, Drill, Trial};
 use crate::time::LogMs;
 use crate::verdict::route::{SETTLES_MS, SITE_FOLLOWS_MS, Said, is_forwarded, probed};
-use crate::verdict::{BLIP_MS, Freshness, Viability, freshness};
+use crate::verdict::{BLIP_MS, Freshness, Judgement, Viability, freshness, line};
 use std::collections::BTreeMap;
 
 /// What one kind of evidence says. The gravest comes last.
@@ -26,8 +27,6 @@ pub(super) enum Finding {
     Unverified,
     Verified,
     Open,
-    /// Open, and failed if it stays so: evidence that should show the traffic does not.
-    Unproved,
     Failed(String),
 }
 
@@ -63,7 +62,7 @@ impl Case<'_> {
     /// A reply that may be another route's does not outweigh attempts that the gateway is seen to drop.
     fn has_had_replies(&self) -> bool {
         let may_be_served =
-            |connections: &&Connections| connections.has_replies && connections.dropped.is_none();
+            |connections: &&Connections| connections.had_replies && connections.dropped.is_none();
         self.has_verified_connections() || self.connections.iter().any(may_be_served)
     }
 
@@ -118,7 +117,7 @@ impl<'a> Judge<'a> {
         };
 
         let of_path = match self.by_fault(&case) {
-            Finding::Unverified => self.by_earlier_probes(&case).max(self.by_opening(route)),
+            Finding::Unverified => self.of_address(&case),
             failed => failed,
         };
         of_traffic.max(of_path).max(by_lost_connections(&case)).max(self.by_return_traffic(&case))
@@ -153,9 +152,8 @@ impl<'a> Judge<'a> {
         arrived_ms: Option<u64>,
     ) -> Case<'a> {
         let policy = &self.situation.state.policy;
-        let is_led = |other: &&Route| policy.moves_with(other).is_some_and(|address| address.id == route.id);
         let carriers = match route.address() {
-            Some(_) => policy.vpc_routes().filter(is_led).collect(),
+            Some(_) => policy.moved_with(route).filter(|moved| moved.is_in_table()).collect(),
             None => vec![route],
         };
 
@@ -203,9 +201,6 @@ impl<'a> Judge<'a> {
             }
             _ if self.proof(case, route).is_some_and(|proof| proof.reaches_host) => Some(Finding::Verified),
             _ if self.proof(case, route).is_some() => Some(self.by_users_alone(case)),
-            _ if self.has_left_its_return_traffic(case) => {
-                Some(Finding::Failed(format!("its return traffic has not followed to {}", case.trial.to)))
-            }
             Assessment::Unmeasured(Gap::NoReply { is_in_use: true })
                 if !self.loses_more_than_before(case, route) =>
             {
@@ -220,34 +215,8 @@ impl<'a> Judge<'a> {
                 )))
             }
             // With many subnets the probes take turns, and a turn that has not come is no loss.
-            Assessment::Unmeasured(Gap::NoReply { is_in_use: false })
-            | Assessment::Passes(Proof { in_use_age_ms: None, .. })
-                if self.has_verified_companion(case) =>
-            {
-                Some(Finding::Open)
-            }
-            Assessment::Unmeasured(Gap::NoReply { .. }) | Assessment::Passes(_)
-                if !case.trial.is_rescue() && self.fails_by_silence(case) =>
-            {
-                Some(Finding::Unproved)
-            }
             _ => Some(Finding::Open),
         }
-    }
-
-    /// Whether a host has replied to another route since it has made the same move.
-    fn has_verified_companion(&self, case: &Case<'_>) -> bool {
-        let Situation { state, .. } = *self.situation;
-        let Some(path) = self.plan.paths.get(&case.trial.to) else { return false };
-        let has_moved_too = |route| {
-            let trial = state.assignments.get(route).and_then(|assignment| assignment.trial.as_ref());
-            case.route.address().is_some()
-                || trial.is_some_and(|trial| trial.is_same_move(case.trial, &state.policy))
-        };
-        path.assessed
-            .routes
-            .iter()
-            .any(|(route, assessment)| assessment.proves_return_path() && has_moved_too(route))
     }
 
     /// A path is blamed only if it measures worse than the one that the route has left.
@@ -270,14 +239,6 @@ impl<'a> Judge<'a> {
 
     fn has_users(&self) -> bool {
         self.situation.evidence.nodes.values().any(|facts| facts.connections.has_recent_replies())
-    }
-
-    /// While the old node is silent, nothing else will come to show the replies.
-    fn has_left_its_return_traffic(&self, case: &Case<'_>) -> bool {
-        let Trial { from, to, .. } = case.trial;
-        let has_left =
-            |arrived_ms| self.plan.has_left_its_return_traffic(&case.route.id, from, to, arrived_ms);
-        case.arrived_ms.is_some_and(has_left) && !case.trial.is_rescue()
     }
 
     /// What the forwarded probes have shown since the move.
@@ -322,23 +283,33 @@ impl<'a> Judge<'a> {
             && (*cause == Cause::Drain || cause.is_asked_for() && is_vacated())
     }
 
-    /// The two paths of an address never have results at the same time. So its probes are compared with those before the move.
-    fn by_earlier_probes(&self, case: &Case<'_>) -> Finding {
-        let is_worse =
-            |route: &&&Route| case.route.address().is_some() && self.loses_more_than_before(case, route);
-        case.carriers.iter().find(is_worse).map_or(Finding::Unverified, |route| {
-            Finding::Failed(format!(
-                "the forwarded probes of {} get fewer replies than before the move",
-                route.id
-            ))
-        })
+    /// The two paths of an address never have results at the same time. So the new one is compared with the last results of the old one.
+    fn of_address(&self, case: &Case<'_>) -> Finding {
+        let Some(together) = Together::of(self.situation, case.route) else { return Finding::Unverified };
+        if let Some(why) = together.why_failed(self.plan) {
+            return Finding::Failed(why);
+        }
+        if let Some(route) = case.carriers.iter().find(|route| self.loses_more_than_before(case, route)) {
+            let id = &route.id;
+            return Finding::Failed(format!(
+                "the forwarded probes of {id} get fewer replies than before the move"
+            ));
+        }
+        self.by_link(case).max(Finding::open_while(!together.has_opened(self.plan)))
     }
 
-    /// The tunnel of an address must open, and its routes must follow.
-    fn by_opening(&self, route: &Route) -> Finding {
-        let Some(together) = Together::of(self.situation, route) else { return Finding::Unverified };
-        let is_awaited = !together.has_opened(self.plan);
-        together.why_failed(self.plan).map_or(Finding::open_while(is_awaited), Finding::Failed)
+    fn by_link(&self, case: &Case<'_>) -> Finding {
+        let Situation { state, evidence, .. } = *self.situation;
+        let Trial { from, to, .. } = case.trial;
+        if case.trial.is_rescue() || line::was_degraded(&state.policy, evidence, from) {
+            return Finding::Unverified;
+        }
+        if let Some(why) = self.plan.paths.get(to).and_then(Judgement::why_bad) {
+            return Finding::Failed(why.clone());
+        }
+
+        let link = state.policy.path(to).and_then(|path| line::measured(&state.policy, evidence, path));
+        Finding::open_while(case.awaits_attempts() && link.is_some_and(LineQuality::breaks_sessions))
     }
 
     /// For how long the route has been where it is assigned. For an address, this counts from when its tunnel came up.
@@ -396,8 +367,7 @@ impl<'a> Judge<'a> {
                 continue;
             };
             let on_path_ms = self.on_path_ms(id, route, assignment);
-            let lost_ms =
-                on_path_ms.or_else(|| self.stuck_ms(route, assignment, trial)).map(|ms| ms.min(fact.for_ms));
+            let lost_ms = on_path_ms.min(Some(fact.for_ms));
             let is_lost = fact.state == Verdict::Down && lost_ms >= Some(allowed_ms);
             if is_lost && trial.is_rescue() && planted(Bug::RescueKept) {
                 return Finding::Unverified;
@@ -448,13 +418,6 @@ impl<'a> Judge<'a> {
         !self.situation.state.drill.as_ref().is_some_and(returns_from) && !planted(Bug::SilentTargetKept)
     }
 
-    /// For how long EC2 should have made a planned move. The answers may have moved all the same, and a drained gateway makes a detour.
-    fn stuck_ms(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Option<u64> {
-        let Situation { state, now, .. } = *self.situation;
-        let is_stuck = route.address().is_none() && !trial.is_rescue() && !self.situation.has_arrived(route);
-        is_stuck.then(|| now.since_ms(assignment.since.plus_ms(state.policy.timing.call_timeout_ms)))
-    }
-
     /// A route goes back with one that has made the same move.
     fn by_other_routes(&self, case: &Case<'_>) -> Finding {
         let Case { route, assignment, trial, .. } = *case;
@@ -481,7 +444,7 @@ impl<'a> Judge<'a> {
     fn by_node_of_target(&self, case: &Case<'_>) -> Finding {
         let Situation { state, evidence, .. } = *self.situation;
         let Trial { from, to, .. } = case.trial;
-        if self.is_probed_through(to) || case.trial.is_rescue() || case.route.address().is_some() {
+        if case.trial.is_rescue() || case.route.address().is_some() {
             return Finding::Unverified;
         }
 
@@ -497,14 +460,6 @@ impl<'a> Judge<'a> {
             ));
         }
         Finding::open_while(unknown_ms.is_some() && is_forwarded(&state.policy, evidence, to).is_some())
-    }
-
-    /// Whether the probe of any route on this path has answers.
-    fn is_probed_through(&self, path: &PathId) -> bool {
-        let is_there = |route: &RouteId| {
-            self.situation.state.assignments.get(route).is_some_and(|assignment| assignment.path == *path)
-        };
-        self.probes.iter().any(|(route, (_, fact))| fact.state == Verdict::Up && is_there(route))
     }
 
     /// Whether anything may still end the trial. A route with a probe may make the same move a moment later, and forwarded probes have no

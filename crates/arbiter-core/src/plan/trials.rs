@@ -57,13 +57,7 @@ impl<'a> Judged<'a> {
         let assignment = judge.situation.state.assignments.get(&route.id)?;
         let trial = assignment.open_trial()?;
         let is_overdue = judge.since_all_arrived_ms(route, assignment, trial) >= Some(PATIENCE_MS);
-
-        let finding = match judge.finding(route, assignment, trial) {
-            Finding::Unproved if is_overdue => {
-                Finding::Failed(format!("its forwarded probes have not passed {} since the move", trial.to))
-            }
-            finding => finding,
-        };
+        let finding = judge.finding(route, assignment, trial);
         Some(Self { route, trial, finding, is_overdue })
     }
 }
@@ -104,7 +98,7 @@ fn decide(judge: &Judge<'_>, judged: Judged<'_>, trials: &mut Trials) {
         Finding::Failed(why) if judge.plan.is_usable(judge.situation.state, route, &trial.from) => {
             trials.ways_back.insert(route.id.clone(), way_back(&trial.from, why));
         }
-        Finding::Open | Finding::Unproved | Finding::Failed(_) => {
+        Finding::Open | Finding::Failed(_) => {
             trials.results.extend(is_overdue.then(|| keep(false)));
         }
     }

@@ -63,16 +63,10 @@ impl<'a> Together<'a> {
     /// The routes that move with it, without those that don't exist.
     fn routes(&self) -> impl Iterator<Item = (&'a Route, &'a Assignment)> {
         let Situation { state, evidence, .. } = *self.situation;
-        let is_led =
-            |it: &&Route| state.policy.moves_with(it).is_some_and(|led_by| led_by.id == self.route.id);
-        let exists = |it: &&Route| evidence.routes.get(&it.id).is_none_or(|facts| facts.target.is_some());
-        state
-            .policy
-            .routes
-            .iter()
-            .filter(is_led)
-            .filter(exists)
-            .filter_map(|it| Some((it, state.assignments.get(&it.id)?)))
+        let exists =
+            |route: &&Route| evidence.routes.get(&route.id).is_none_or(|facts| facts.target.is_some());
+        let routes = state.policy.moved_with(self.route).filter(exists);
+        routes.filter_map(|route| Some((route, state.assignments.get(&route.id)?)))
     }
 
     fn is_here(&self, route: &Route, assignment: &Assignment) -> bool {

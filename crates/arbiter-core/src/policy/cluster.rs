@@ -195,6 +195,13 @@ impl Policy {
         route.paths.iter().find_map(|path| self.address_of(path)).filter(|address| address.id != route.id)
     }
 
+    /// The routes and further addresses that move with this address.
+    pub fn moved_with<'a>(&'a self, address: &'a Route) -> impl Iterator<Item = &'a Route> {
+        self.routes
+            .iter()
+            .filter(|route| self.moves_with(route).is_some_and(|led_by| led_by.id == address.id))
+    }
+
     pub fn node(&self, id: NodeId) -> Option<&NodePolicy> {
         self.nodes.iter().find(|node| node.id == id)
     }

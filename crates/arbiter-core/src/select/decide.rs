@@ -4,15 +4,16 @@ use super::candidate::{Candidate, Subject, may_use};
 use super::damping::Move;
 use super::hold::Hold;
 use super::rank::{Criterion, Life, Request};
-use crate::assessment::Suspicion;
+use crate::assessment::{Assessment, Gap, Suspicion};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
 use crate::plan::{Choice, Plan, Situation};
 use crate::planted::{Bug, planted};
 use crate::policy::Route;
+use crate::return_path::Site;
 use crate::time::HumanMs;
-use crate::verdict::route::is_forwarded;
+use crate::verdict::route::{SITE_FOLLOWS_MS, is_forwarded};
 use std::cmp::Ordering;
 
 pub(crate) struct Decision {
@@ -150,12 +151,13 @@ impl<'a> Selector<'a> {
 
     /// The silence of a node proves no failure. So the move that it has caused is rolled back as soon as the evidence speaks against it.
     fn undo_unknown_grace(&self, here: &Candidate<'a>) -> Option<Choice> {
-        let Subject { situation, plan, route, .. } = self.subject;
+        let Subject { situation, route, .. } = self.subject;
         let assignment = self.subject.assignment().filter(|last| last.cause == Some(Cause::UnknownGrace))?;
         let home = self.candidates.iter().find(|candidate| route.paths.first() == Some(candidate.id()))?;
 
-        let arrived_ms = situation.now.since_ms(assignment.called());
-        let has_failed = plan.has_left_its_return_traffic(&route.id, home.id(), here.id(), arrived_ms);
+        let may_follow = self.subject.group.site == Site::FollowsRoute
+            && situation.now.since_ms(assignment.called()) < SITE_FOLLOWS_MS;
+        let has_failed = !may_follow && self.has_left_its_replies(home, here);
         let may_return =
             home.rank.is_in_service && home.rank.is_available && here.rank.request == Request::None;
 
@@ -164,6 +166,17 @@ impl<'a> Selector<'a> {
             cause: Cause::TakenBack,
             reasons: vec![format!("its return traffic has not followed to {}", here.id())],
         })
+    }
+
+    fn has_left_its_replies(&self, home: &Candidate<'a>, here: &Candidate<'a>) -> bool {
+        let Subject { plan, route, .. } = self.subject;
+        let assessed = &here.judgement.assessed;
+        let loses_probes =
+            assessed.routes.get(&route.id) == Some(&Assessment::Unmeasured(Gap::NoReply { is_in_use: true }));
+
+        home.judgement.for_ms >= SITE_FOLLOWS_MS
+            && plan.keeps_return_traffic(&route.id, home.id())
+            && (loses_probes || assessed.connections.values().any(|users| users.lack_return_traffic))
     }
 
     fn moves(&self, here: &Candidate<'a>, to: &Candidate<'a>, criterion: Criterion, cause: Cause) -> Choice {

@@ -74,13 +74,12 @@ impl Groups {
         for route in &state.policy.routes {
             match sites.of_route(route) {
                 Site::FollowsGroup => together.entry(&route.paths).or_default().push(route),
-                site => groups.add(&[route], facts.group(site, &[route], &[])),
+                site => groups.add(&[route], facts.group(site, &[route])),
             }
         }
 
-        let signalled: Vec<&Route> = together.values().flatten().copied().collect();
         for members in together.values() {
-            groups.add(members, facts.group(Site::FollowsGroup, members, &signalled));
+            groups.add(members, facts.group(Site::FollowsGroup, members));
         }
         groups
     }
@@ -143,22 +142,15 @@ struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    /// The replies to `neighbours` leave their home path only when this group has left it, too. So their faults there count.
-    fn group(&self, site: Site, members: &[&Route], neighbours: &[&Route]) -> Group {
-        let own_paths = members.first().map_or(&[][..], |first| &first.paths);
-
-        let mut findings = BTreeMap::new();
-        for path in own_paths {
-            let is_at_home = |other: &&Route| other.paths.first() == Some(path) && other.paths != own_paths;
-            let concerned = members.iter().copied().chain(neighbours.iter().copied().filter(is_at_home));
-            findings.insert(path.clone(), self.findings(concerned, path));
-        }
+    fn group(&self, site: Site, members: &[&Route]) -> Group {
+        let paths = members.first().into_iter().flat_map(|first| &first.paths);
+        let findings = paths.map(|path| (path.clone(), self.findings(members, path))).collect();
 
         let assignments = members.iter().filter_map(|route| self.state.assignments.get(&route.id));
         Group { site, findings, moved: assignments.map(Assignment::called).max().unwrap_or_default() }
     }
 
-    fn findings<'r>(&self, routes: impl Iterator<Item = &'r Route>, path: &PathId) -> Findings {
+    fn findings(&self, routes: &[&Route], path: &PathId) -> Findings {
         let mut findings = Findings::default();
         let mut reaches_host = None;
         let mut faults = Vec::new();

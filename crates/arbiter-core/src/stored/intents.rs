@@ -40,8 +40,8 @@ pub(super) fn apply_of_last_release(
     state.apply_intents(at, wall_ms, &batch, is_justified_by_fewer_probes)
 }
 
-/// These rules heed fewer forwarded probes, no connections in a failback or after a trial, and nothing that shortens `unknown_grace`. Nodes
-/// of that release may be in the cluster, and would refuse a move that needs the others.
+/// These rules heed fewer forwarded probes, no connections in a failback or after a trial, no link of an address, and nothing that shortens
+/// `unknown_grace`. Nodes of that release may be in the cluster, and would refuse a move that needs the others.
 fn is_justified_by_fewer_probes(
     state: &ClusterState,
     intent: &Intent,
@@ -62,6 +62,9 @@ fn is_justified_by_fewer_probes(
             if state.assignments.get(route).and_then(Assignment::unverified_request).is_some() =>
         {
             return Err(Refusal::Other(format!("the trial of {route} is over")));
+        }
+        (Cause::TakenBack, Some(route)) if route.address().is_some() => {
+            nodes.flat_map(|facts| facts.probes.values_mut()).for_each(|fact| fact.line = None);
         }
         (Cause::UnknownGrace, _) => {
             for facts in nodes {

@@ -132,6 +132,14 @@ pub fn measured<'a>(policy: &'a Policy, evidence: &'a Evidence, path: &'a Path) 
     Measured { policy, evidence, path }.agreed()
 }
 
+/// Whether the link of a path was degraded when its probes last had replies.
+pub fn was_degraded(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
+    let probes = policy.probes.iter().filter(|probe| probe.measures() == Some(path));
+    let facts =
+        probes.flat_map(|probe| evidence.nodes.values().filter_map(|facts| facts.probes.get(&probe.id)));
+    facts.filter_map(|fact| fact.line.as_ref()).any(LineQuality::is_bad)
+}
+
 /// What any observer has against a path.
 pub(super) fn caveat(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<Caveat> {
     let measured = Measured { policy, evidence, path };

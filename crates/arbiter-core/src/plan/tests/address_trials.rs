@@ -5,11 +5,12 @@ use super::trials::{acts, answered, drain, lost_for, moved, seen};
 use super::unprobed::busy;
 use crate::command::{Cause, Operation};
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, LONG_MS, policy_with, probe, route, share_address, tunnel};
+use crate::fixture::{Cluster, LONG_MS, line, policy_with, probe, route, share_address, tunnel};
 use crate::health::Code;
 use crate::policy::Subject;
 use crate::rules::proves;
 use crate::state::Event;
+use crate::stored::LAST_RELEASED_RULES;
 
 /// This tunnel has been open for so long, and the other one is closed.
 fn open_on(evidence: Evidence, n: u64, for_ms: u64) -> Evidence {
@@ -89,4 +90,40 @@ fn an_address_stays_while_the_probe_of_one_of_its_routes_is_answered() {
 
     let one_is_lost = |it: &Cluster| seen(it, Verdict::Down, LONG_MS).says(3, "second", Verdict::Up, LONG_MS);
     assert_eq!(acts(cluster.after(LONG_MS), |it| open_on(one_is_lost(it), 1, LONG_MS)), []);
+}
+
+/// A drain has moved the address, and its tunnel is about to open.
+fn drained() -> Cluster {
+    let mut cluster = Cluster::formed(&policy_with(share_address));
+    cluster.told(drain());
+    cluster.does(&open_on(answered(&cluster), 1, LONG_MS));
+    cluster.does(&closed(answered(&cluster)));
+    cluster.after(3_000);
+    cluster
+}
+
+/// The links of the old and the new gateway have lost so many of the last probes.
+fn losing(cluster: &Cluster, [old, new]: [u64; 2]) -> Evidence {
+    let link = |percent| line(&[(0, 600), (percent, 10)]);
+    open_on(answered(cluster), 2, 3_000).measures(1, 1, link(old)).measures(2, 2, link(new))
+}
+
+#[test]
+fn an_address_returns_from_a_degraded_link_unless_it_has_left_one() {
+    proves("trial.rolls-back");
+    for (losses, expected) in [([0, 36], tunnel(1)), ([36, 36], tunnel(2)), ([0, 0], tunnel(2))] {
+        let mut cluster = drained();
+        cluster.does(&losing(&cluster, losses));
+        assert_eq!(place(&cluster), expected, "{losses:?}");
+    }
+}
+
+#[test]
+fn the_rules_of_the_last_release_keep_an_address_on_a_degraded_link() {
+    let mut cluster = drained();
+    let seen = losing(&cluster, [0, 36]);
+    let back = cluster.only_action(&seen).action.clone();
+
+    cluster.state.rules_version = LAST_RELEASED_RULES;
+    assert!(cluster.intends(back, Cause::TakenBack, &seen).is_err());
 }

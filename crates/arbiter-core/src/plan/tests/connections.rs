@@ -5,7 +5,7 @@ use super::unprobed::unprobed;
 use crate::command::{Cause, Operation, TrialResult};
 use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Segment, Step, Tracker};
 use crate::destination::Destination;
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, eni, line, route, set, tunnel};
 use crate::forwarded::TICK_MS;
 use crate::health::Code;
@@ -19,6 +19,8 @@ use TrialResult::{RolledBack, Unverified, Verified};
 
 /// Longer than any trial.
 const WATCHED_MS: u64 = 24_000;
+
+const WEEKEND_MS: u64 = 64 * 3_600_000;
 
 /// A segment that is about to be seen.
 struct Hop {
@@ -46,6 +48,7 @@ enum Trouble {
     /// The node of the first gateway has long been silent.
     SilentHome,
     FullStandby,
+    StandbyBackSince(MonoMs),
 }
 
 /// Routes 1 and 3 prefer the first tunnel. Each has a client that connects to all servers.
@@ -151,6 +154,7 @@ fn evidence(cluster: &Cluster, trackers: &[Tracker; 2], now: MonoMs, trouble: Op
         Some(Trouble::FullStandby) => {
             evidence.measures(2, 2, LineQuality { full: true, ..line(&[(0, 600)]) })
         }
+        Some(Trouble::StandbyBackSince(at)) => evidence.tunnel(2, Verdict::Up, now.since_ms(at)),
         None => evidence,
     }
 }
@@ -370,6 +374,27 @@ fn after_its_first_replies_no_failure_rolls_a_route_back() {
     let mut office = drained_while_idle();
     assert_eq!(office.run(NOTHING), []);
     assert_eq!(office.run(FAULTS[4].1), []);
+}
+
+#[test]
+fn nor_does_a_blip_renew_the_doubt() {
+    proves("trial.first-users");
+    let mut office = drained_while_idle();
+    assert_eq!(office.run(NOTHING), []);
+
+    office.trouble = Some(Trouble::StandbyBackSince(office.now));
+    assert_eq!(office.run(FAULTS[4].1), []);
+}
+
+#[test]
+fn the_first_users_may_come_after_a_weekend() {
+    proves("trial.first-users");
+    let mut office = drained_while_idle();
+    office.now = office.now.plus_ms(WEEKEND_MS);
+    office.cluster.after(WEEKEND_MS);
+
+    let causes = office.run(|hop| hop.gateway == 2 && FAULTS[0].1(hop));
+    assert_eq!(causes, [Cause::TakenBack; 2]);
 }
 
 #[test]
