@@ -85,7 +85,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a gateway could not send its packets through another gateway if its tunnel failed"
-          description: "run `systemctl restart detour` on this gateway and on the others, and allow UDP port 4789 between them"
+          description: "unless the alarm names another step, run `systemctl restart detour` on this gateway and on the others, and allow UDP port 4789 between them"
       - alert: RouteArbiterGatewayDown
         expr: max by (job, subject) (arbiter_alarm_active{code="gateway-down"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

@@ -48,6 +48,7 @@ impl NextFailure {
             .into_iter()
             .chain(untold_routes(snapshot))
             .chain(untested_standbys(snapshot))
+            .chain(former_black_holes(snapshot))
             .collect();
         let is_shown = doubts.is_empty() && snapshot.seen().iter().all(|route| route.is_measured);
         let is_survived = (!seems_survived || is_shown).then_some(seems_survived);
@@ -95,11 +96,26 @@ fn untested_standbys(snapshot: &Snapshot) -> impl Iterator<Item = String> {
     standing_by.take(NAMED).map(|(path, _)| format!("a failover would go to {path}, which is untested"))
 }
 
-/// A path that is `Unknown`, or on which traffic has stopped, counts only for the routes that use it.
+fn former_black_holes(snapshot: &Snapshot) -> impl Iterator<Item = String> {
+    let paths = snapshot.plan.paths.keys().filter(|path| has_only_failed_before(snapshot, path));
+    paths.take(NAMED).map(|path| {
+        format!("traffic has stopped on {path} before, and only a move there can show its repair")
+    })
+}
+
+/// A failover takes such a path all the same.
+fn has_only_failed_before(snapshot: &Snapshot, path: &PathId) -> bool {
+    let judged = snapshot.plan.paths.get(path);
+    snapshot.state.black_hole(path).is_some()
+        && judged.is_some_and(|judged| judged.viability.can_take() && judged.assessed.fault().is_none())
+}
+
+/// A path that is `Unknown` or in doubt counts only for the routes that use it.
 fn may_carry(snapshot: &Snapshot, route: &RouteId, path: &PathId) -> bool {
     let is_used = snapshot.state.assignments.get(route).is_some_and(|assignment| assignment.path == *path);
     let signals = Signals { state: &snapshot.state, paths: &snapshot.plan.paths };
-    signals.outlook(route, path) >= if is_used { Outlook::Unknown } else { Outlook::Pending }
+    let needed = if is_used { Outlook::Unknown } else { Outlook::Pending };
+    signals.outlook(route, path) >= needed || has_only_failed_before(snapshot, path)
 }
 
 /// The paths whose loss stops traffic: for some route, each is the last working one.

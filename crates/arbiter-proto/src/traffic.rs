@@ -64,9 +64,17 @@ pub fn any_unmeasured(routes: &[v1::RouteStatus]) -> bool {
 
 /// The names of the routes that [are unverified](v1::RouteStatus::is_unverified), if there are any.
 pub fn unverified(routes: &[v1::RouteStatus]) -> Option<String> {
-    let names: Vec<&str> =
-        routes.iter().filter(|route| route.is_unverified()).map(|route| route.id.as_str()).collect();
+    let lacks_proof =
+        |route: &&v1::RouteStatus| route.is_unverified() && !is_proved_by_its_routes(route, routes);
+    let names: Vec<&str> = routes.iter().filter(lacks_proof).map(|route| route.id.as_str()).collect();
     (!names.is_empty()).then(|| name_list(names.into_iter(), NAMED))
+}
+
+/// An address has no traffic of its own.
+fn is_proved_by_its_routes(address: &v1::RouteStatus, routes: &[v1::RouteStatus]) -> bool {
+    let mut carried =
+        routes.iter().filter(|route| route.committed == address.committed && !route.is_address());
+    address.is_address() && carried.any(|route| route.packets().way_back_checked)
 }
 
 /// What the traffic of these routes does, in one word. `confirmed`: a majority has confirmed the view.
@@ -252,6 +260,22 @@ mod tests {
             ..Default::default()
         };
         v1::StatusReply { routes: vec![route], ..Default::default() }
+    }
+
+    #[test]
+    fn replies_to_its_routes_prove_an_address() {
+        for (has_replies, doubted) in [(false, Some("shared")), (true, None)] {
+            let mut routes = drained(v1::TrialResult::Unverified, false).routes;
+            let route = v1::RouteStatus {
+                trial: None,
+                ..drained(v1::TrialResult::Open, has_replies).routes.remove(0)
+            };
+            routes[0].id = "shared".into();
+            routes[0].table = Address::TABLE.into();
+            routes.push(route);
+
+            assert_eq!(unverified(&routes).as_deref(), doubted);
+        }
     }
 
     #[test]

@@ -180,8 +180,8 @@ impl<'a> Assessor<'a> {
                 let is_whole = is_in_use || outcome.reach.delivered.loss(best.delivered).is_none();
                 Assessment::Passes(Proof { reaches_host: is_host && is_whole, ..proof })
             }
-            _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if comparison == Comparison::Alike => silent(None),
+            _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if comparison == Comparison::Due && !is_host => Assessment::Unmeasured(Gap::Pending),
             Some(_) if self.may_be_dead_target(result) => silent(None),
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),

@@ -100,7 +100,7 @@ codes! {
     /// The alarm names the cause. Nothing else depends on it: routes in EC2 move as always.
     DetourUnready = "detour-unready", Warning,
         "a gateway could not send its packets through another gateway if its tunnel failed",
-        "run `systemctl restart detour` on this gateway and on the others, and allow UDP port 4789 between them";
+        "unless the alarm names another step, run `systemctl restart detour` on this gateway and on the others, and allow UDP port 4789 between them";
     /// `arbiterctl history --subject GATEWAY` and EC2's status checks may show the cause. If the alarm `remediation-held` shows too, follow
     /// its advice. Gateways on premises are not restarted.
     GatewayDown = "gateway-down", Warning, "a gateway is Down",

@@ -405,3 +405,18 @@ fn no_failover_is_promised_while_the_probes_of_the_standby_have_no_result() {
     assert!(next.description.contains("the probes of tunnel-2 have no result yet"), "{}", next.description);
     assert_eq!(NextFailure::among(&snapshot, 3, 2).is_survived, Some(false), "a known risk is still told");
 }
+
+#[test]
+fn a_held_down_standby_is_a_doubt_and_no_certain_outage() {
+    use arbiter_control::next_failure::NextFailure;
+    use arbiter_core::state::{HoldDown, Reason};
+
+    let mut snapshot = canned::well_and_measured();
+    let standby = snapshot.state.policy.paths[1].clone();
+    let failed = HoldDown::new(Reason::BlackHole, 1, standby.target, snapshot.state.log_now());
+    std::sync::Arc::make_mut(&mut snapshot.state).hold_downs.insert(standby.id, failed);
+
+    let next = NextFailure::among(&snapshot, 3, 3);
+    assert_eq!(next.is_survived, None);
+    assert!(next.description.starts_with("traffic has stopped on tunnel-2 before"), "{}", next.description);
+}

@@ -4,8 +4,8 @@ use super::{Hop, Network, SHOWN_MS, STEADY_MS, evidence};
 use crate::command::{Cause, Operation, TrialResult};
 use crate::connections::{Pair, Record, Sample};
 use crate::fixture::{route, tunnel};
-use crate::flow::WayBack;
-use crate::forwarded::{Sender, Stage, TICK_MS};
+use crate::flow::{Flow, WayBack};
+use crate::forwarded::{Packet, Sender, Stage, TICK_MS};
 use crate::ids::NodeId;
 use crate::plan::tests::trials::{acts, drain, result};
 use crate::policy::ForwardedProbes;
@@ -73,4 +73,20 @@ fn a_router_that_has_never_answered_the_subnets_rolls_no_drain_back() {
     network.cluster.told(drain());
     assert_eq!(network.run(3 * SHOWN_MS, ignores), [Cause::Drain; 2]);
     assert_eq!(result(&network.cluster, 1), Some(TrialResult::Unverified));
+}
+
+#[test]
+fn large_pings_that_both_routers_have_just_begun_to_drop_raise_no_doubt() {
+    proves("forwarded.needs-a-difference");
+    let mut network = without_host();
+    network.run(SHOWN_MS, |hop| hop.packet == Packet::FullSize && hop.stage == Stage::Returned);
+
+    let mut seen = network.seen(&network.cluster);
+    for (node, age_ms) in [(1, 2_500), (2, 2_000)] {
+        for result in &mut seen.node(node).forwarded_probes.measured {
+            result.age_ms = age_ms;
+            result.for_ms = 0;
+        }
+    }
+    assert_eq!(network.flows(&seen)[&route(1)].flow, Flow::Flows);
 }
