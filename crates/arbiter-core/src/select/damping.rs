@@ -12,7 +12,7 @@ use crate::planted::{Bug, planted};
 use crate::return_path::{self, Site};
 use crate::state::Assignment;
 use crate::verdict::bgp::{BgpState, BgpStatus};
-use crate::verdict::route::is_forwarded;
+use crate::verdict::route::{is_forwarded, probed};
 use crate::verdict::{self, BLIP_MS, Freshness, Grade, Viability};
 
 /// A path is back when it has been `Up` for this long.
@@ -51,6 +51,11 @@ impl<'a> Subject<'a> {
         let trial = self.assignment().and_then(Assignment::open_trial);
         trial.is_some_and(|trial| trial.arrived.is_some() && (trial.has_evidence() || trial.is_rescue()))
             || self.plan.trials.awaited.contains(&self.route.id)
+    }
+
+    fn has_own_probe(&self) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        probed(&state.policy, evidence).get(&self.route.id).is_some_and(|(_, fact)| fact.state == Verdict::Up)
     }
 }
 
@@ -100,12 +105,17 @@ impl Move<'_, '_> {
             Criterion::HoldDown => self.held_down(),
             Criterion::Drain => Hold::Drained,
             Criterion::Request | Criterion::Following => Hold::WantedHere,
-            // No gateway sees the replies that take a link such as Direct Connect, so only a trial can show whether they get back.
-            Criterion::ReturnPath if self.here.path.gateway.is_none() => return None,
+            Criterion::ReturnPath if self.may_try_asymmetry() => return None,
             Criterion::ReturnPath => Hold::Asymmetric,
             Criterion::Link => self.flaw().unwrap_or(Hold::NotClearlyBetter),
             Criterion::Preference => Hold::NotClearlyBetter,
         })
+    }
+
+    /// A route's own probe ends a failed trial within seconds. And no gateway sees the replies that take a link such as Direct Connect, so
+    /// nothing but a trial can show whether they get back.
+    fn may_try_asymmetry(&self) -> bool {
+        self.subject.has_own_probe() || self.here.path.gateway.is_none()
     }
 
     pub fn why_unusable(&self) -> Hold {

@@ -297,3 +297,17 @@ fn all_routes_wait_for_the_same_hold_down() {
         assert_eq!([1, 2].map(|n| cluster.action_for(n, &evidence).is_some()), [returns; 2]);
     }
 }
+
+/// Policy-based tunnels have no forwarded probes, so nothing else could take such a route off its link.
+#[test]
+fn a_route_with_its_own_probe_tries_the_better_link_although_the_site_is_not_signalled() {
+    proves("choose.leaves-bad-line");
+    let cluster = Cluster::formed(&policy_with(|policy| {
+        policy.probes.push(probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10"));
+    }));
+
+    for (state, expected) in [(Verdict::Up, Some((tunnel(2), Cause::BadLine))), (Verdict::Unknown, None)] {
+        let evidence = untold(&cluster, lossy(), good()).says(3, "whole-way", state, 60_000);
+        assert_eq!(cluster.action_for(1, &evidence), expected, "{state}");
+    }
+}
