@@ -124,8 +124,8 @@ impl Sim {
 
     /// Adds a node as a learner and promotes it. Returns whether it votes in the end.
     pub async fn add_member(&self, node: NodeId) -> bool {
-        self.with(node, |host| host.held_back = false);
         for _ in 0..TRIES {
+            self.release(node);
             if self.add_step(node).await {
                 return true;
             }

@@ -13,6 +13,13 @@ use std::time::Duration;
 const STARTED_AFTER: Duration = Duration::from_secs(1);
 
 impl Sim {
+    /// Lets a node start after a recovery. As the manual says, the operator does so only while the survivor runs.
+    pub fn release(&self, node: NodeId) {
+        if self.leader().is_some() {
+            self.with(node, |host| host.held_back = false);
+        }
+    }
+
     /// All other nodes lose their disks, except `keeps_disk`, and the survivor continues alone. The others start one after the other, when they are admitted: a
     /// majority of empty disks that does not reach the survivor would form another cluster. Returns false, and no disk is lost, if the
     /// survivor's host is down or its disk holds no cluster.

@@ -129,9 +129,9 @@ impl Sim {
     ///
     /// The step is `member replace`, or a token for a host without a key that the cluster accepts.
     pub async fn bring_back(&self, node: NodeId, by_token: bool) -> bool {
-        self.with(node, |host| host.held_back = false);
         let mut is_acknowledged = false;
         for _ in 0..TRIES {
+            self.release(node);
             if !self.staying().contains(&node) || is_acknowledged && self.votes(node) {
                 self.trace.with(|record| record.returning.remove(&node));
                 self.end_revocation(node);
