@@ -51,8 +51,22 @@ struct Pending {
     seen: LastSeen,
 }
 
+/// Those who share a part of the sample. The sites have one part together, because they may have any number of networks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Group {
+    Sites,
+    Subnet(u128),
+}
+
+impl Group {
+    fn of(pair: Pair, policy: &Policy) -> Self {
+        if pair.is_inbound(policy) { Self::Sites } else { Self::Subnet(pair.subnet(policy)) }
+    }
+}
+
 #[derive(Debug)]
 struct Entry {
+    group: Group,
     record: Record<MonoMs>,
     added: MonoMs,
     pending: Option<Pending>,
@@ -77,6 +91,8 @@ pub struct Tracker {
     /// The attempts of the last round trip, by their sequence numbers. The socket's buffer limits how many come in that time.
     attempts: BTreeMap<u32, MonoMs>,
     policy: Arc<Policy>,
+    /// The groups for which no pair has made room in this batch. A crawler would otherwise cause a search with each of its connections.
+    crowded: BTreeSet<Group>,
     /// When segments were last missed.
     overflowed: Option<MonoMs>,
     /// The newest pair whose SYN has left with another source address.
@@ -85,7 +101,10 @@ pub struct Tracker {
 
 impl Tracker {
     pub fn follow(&mut self, policy: Arc<Policy>) {
-        self.policy = policy;
+        if !Arc::ptr_eq(&self.policy, &policy) {
+            self.entries.values_mut().for_each(|entry| entry.group = Group::of(entry.record.pair, &policy));
+            self.policy = policy;
+        }
     }
 
     /// Whether this segment may take a route. NAT can have changed the addresses of one that leaves.
@@ -104,6 +123,7 @@ impl Tracker {
     /// Takes the segments since the last call. `shared`: the pairs that other gateways have seen answered.
     pub fn note(&mut self, segments: &[Segment], shared: &BTreeSet<Pair>, now: MonoMs) {
         self.expire(now);
+        self.crowded.clear();
 
         for segment in segments {
             let is_shared = shared.contains(&segment.pair);
@@ -217,30 +237,36 @@ impl Tracker {
             return;
         }
 
-        let has_room = self.entries.len() < SELECTED_MAX || self.evict_for(pair, now);
+        let group = Group::of(pair, &self.policy);
+        let has_room = self.entries.len() < SELECTED_MAX || self.evict_for(group, now);
         if has_room || is_shared && self.entries.len() < PAIRS_MAX {
             let record = Record { pair, attempted: None, answered: None, lost: None, was_forwarded: false };
-            self.entries.insert(pair, Entry { record, added: now, pending: None });
+            self.entries.insert(pair, Entry { group, record, added: now, pending: None });
         } else if is_shared {
             self.overflowed = Some(now);
         }
     }
 
     /// Removes an idle pair, or one of a network that has more than its share. So the sample keeps frequent pairs of all subnets.
-    fn evict_for(&mut self, new: Pair, now: MonoMs) -> bool {
-        // The sites have one share together, because they may have any number of networks.
-        let group = |pair: Pair| (!pair.is_inbound(&self.policy)).then(|| pair.subnet(&self.policy));
-        let mut shares: BTreeMap<Option<u128>, usize> = BTreeMap::new();
-        for pair in self.entries.keys().chain([&new]) {
-            *shares.entry(group(*pair)).or_default() += 1;
+    fn evict_for(&mut self, new: Group, now: MonoMs) -> bool {
+        if self.crowded.contains(&new) {
+            return false;
         }
 
-        let share = |pair: Pair| shares.get(&group(pair));
-        let can_go = |record: &Record<MonoMs>| {
-            now.since_ms(record.last_seen()) >= RECENT_MS || share(record.pair) > share(new)
+        let mut shares: BTreeMap<Group, usize> = BTreeMap::new();
+        for group in self.entries.values().map(|entry| entry.group).chain([new]) {
+            *shares.entry(group).or_default() += 1;
+        }
+
+        let can_go = |entry: &&Entry| {
+            now.since_ms(entry.record.last_seen()) >= RECENT_MS || shares.get(&entry.group) > shares.get(&new)
         };
-        let oldest =
-            self.entries.values().map(|entry| entry.record).filter(can_go).min_by_key(Record::last_seen);
-        oldest.and_then(|record| self.entries.remove(&record.pair)).is_some()
+        match self.entries.values().filter(can_go).map(|entry| entry.record).min_by_key(Record::last_seen) {
+            Some(oldest) => self.entries.remove(&oldest.pair).is_some(),
+            None => {
+                self.crowded.insert(new);
+                false
+            }
+        }
     }
 }

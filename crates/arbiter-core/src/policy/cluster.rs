@@ -174,10 +174,10 @@ impl Policy {
         let containing = self.destinations().iter().filter(|destination| destination.contains(address));
         let destination = containing.max_by_key(|destination| destination.prefix_len())?;
 
-        let selected = self.selections.iter().flat_map(|selection| &selection.route.subnets);
-        let mut subnets = self.routes.subnets().iter().chain(selected);
-        let is_in_vpc =
-            subnets.any(|subnet| subnet.prefix_len() > destination.prefix_len() && subnet.contains(address));
+        let mut selected = self.selections.iter().flat_map(|selection| &selection.route.subnets);
+        let is_in_vpc = self.routes.has_subnet_with(address, destination)
+            || selected
+                .any(|subnet| subnet.prefix_len() > destination.prefix_len() && subnet.contains(address));
         (!is_in_vpc).then_some(destination)
     }
 

@@ -5,9 +5,12 @@ use super::resource::Resource;
 use super::route::Route;
 use crate::destination::Destination;
 use crate::ids::{RouteId, RouteKey};
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::IpAddr;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, OnceLock};
 
@@ -27,7 +30,8 @@ struct Index {
     by_key: BTreeMap<RouteKey, usize>,
     addresses: Vec<usize>,
     destinations: BTreeSet<Destination>,
-    subnets: BTreeSet<Destination>,
+    /// By the length of their prefixes.
+    subnets: BTreeMap<u8, BTreeSet<Destination>>,
 }
 
 impl Routes {
@@ -40,7 +44,9 @@ impl Routes {
                 index.addresses.extend(route.address().map(|_| place));
                 if matches!(route.resource, Resource::VpcRoute { .. }) {
                     index.destinations.extend(route.network());
-                    index.subnets.extend(route.subnets.iter().cloned());
+                    for subnet in &route.subnets {
+                        index.subnets.entry(subnet.prefix_len()).or_default().insert(subnet.clone());
+                    }
                 }
             }
             Arc::new(index)
@@ -59,8 +65,13 @@ impl Routes {
         &self.index().destinations
     }
 
-    pub(super) fn subnets(&self) -> &BTreeSet<Destination> {
-        &self.index().subnets
+    /// Whether an address is in a subnet that is smaller than this destination. Each packet that a gateway watches asks this.
+    pub(super) fn has_subnet_with(&self, address: IpAddr, destination: &Destination) -> bool {
+        let mut smaller = self.index().subnets.range((Excluded(destination.prefix_len()), Unbounded));
+        smaller.any(|(length, subnets)| {
+            IpNet::new(address, *length)
+                .is_ok_and(|network| subnets.contains(&Destination::Network(network.trunc())))
+        })
     }
 
     pub(super) fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
