@@ -5,7 +5,7 @@
 //! the other gateway sends what comes over the link through its own tunnel, or refuses it. So no loop can arise, whatever both believe.
 
 use crate::destination::Destination;
-use crate::evidence::Verdict;
+use crate::evidence::{Evidence, Verdict};
 use crate::ids::{GatewayId, NodeId, PathId, ProbeId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Policy, ProbeKind, ProbeRole, Route, Subject};
@@ -14,6 +14,7 @@ use crate::report::Detours;
 use crate::select::{Groups, Signals};
 use crate::state::ClusterState;
 use crate::verdict::Judgement;
+use crate::verdict::route::is_forwarded;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -65,6 +66,7 @@ impl Tunnel {
 #[derive(Debug, Clone, Copy)]
 pub struct DetourInputs<'a> {
     pub state: &'a ClusterState,
+    pub evidence: &'a Evidence,
     pub gateway: &'a Gateway,
     /// The gateway's own address in the VPC, if it is known.
     pub address: Option<IpAddr>,
@@ -158,12 +160,22 @@ impl DetourInputs<'_> {
         let is_drained = self.state.is_drained(&self.gateway.id)
             && !self.state.distrusts_any(&route.paths)
             && !is_stranded;
-        let leaves = (self.host_ends || is_drained) && is_good;
+        let leaves = (self.host_ends || is_drained) && is_good && self.is_proved(route, through);
         if own.is_empty() || own.contains(&&Tunnel::Works) && !leaves {
             return None;
         }
         let begins = leaves || own.iter().all(|tunnel| **tunnel == Tunnel::Fails);
         (present.is_some() || begins && !self.state.is_halted_by_operator()).then(|| through.clone())
+    }
+
+    /// Whether both gateways are seen to forward packets of the link. Many firewalls forward only between the uplink and the tunnel.
+    fn is_proved(&self, route: &Route, through: &GatewayId) -> bool {
+        let policy = &self.state.policy;
+        [&self.gateway.id, through].into_iter().all(|gateway| {
+            let paths = route.paths.iter().filter_map(|id| policy.path(id));
+            let mut own = paths.filter(|path| path.gateway.as_ref() == Some(gateway));
+            own.any(|path| is_forwarded(policy, self.evidence, &path.id) == Some(true))
+        })
     }
 
     /// The best other gateway for the packets of a route, and whether it works and is not drained. One of which nothing is known is better

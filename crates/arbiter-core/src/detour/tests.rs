@@ -20,7 +20,7 @@ impl Case {
     fn of(policy: &Policy) -> Self {
         Self {
             cluster: Cluster::formed(policy),
-            evidence: Evidence::healthy(policy),
+            evidence: pinged_through(Evidence::healthy(policy), &[1, 2]),
             own: Tunnel::Fails,
             host_ends: false,
             link: Verdict::Up,
@@ -43,6 +43,7 @@ impl Case {
         let plan = self.cluster.plan(&self.evidence);
         let inputs = DetourInputs {
             state,
+            evidence: &self.evidence,
             gateway: state.policy.gateway(&gateway(1)).expect("the reference case has it"),
             address: Some([172, 16, 1, 157].into()),
             tunnels: &BTreeMap::from([(tunnel(1), self.own)]),
@@ -54,6 +55,14 @@ impl Case {
         let detours = detours(&inputs, &self.present);
         detours.iter().map(|(to, through)| (to.to_string(), through.to_string())).collect()
     }
+}
+
+/// The pings of the other gateway pass these.
+fn pinged_through(mut evidence: Evidence, gateways: &[u64]) -> Evidence {
+    for number in gateways {
+        evidence.node(3 - number).link_pings.insert(tunnel(*number), true);
+    }
+    evidence
 }
 
 fn through_the_other() -> Vec<(String, String)> {
@@ -105,6 +114,19 @@ fn a_gateway_that_is_about_to_be_worked_on_makes_a_detour_before_its_tunnel_fail
 }
 
 #[test]
+fn planned_work_takes_no_detour_that_a_firewall_may_drop() {
+    proves("detour.before-planned-work");
+    for proved in [&[][..], &[1], &[2]] {
+        let evidence = pinged_through(Evidence::healthy(&policy()), proved);
+        let case = |own| Case { own, evidence: evidence.clone(), ..Case::reference() };
+
+        assert!(case(Tunnel::Works).told(drain(1)).detours().is_empty(), "{proved:?}");
+        assert!(Case { host_ends: true, ..case(Tunnel::Works) }.detours().is_empty(), "{proved:?}");
+        assert_eq!(case(Tunnel::Fails).detours(), through_the_other(), "nothing is left to lose");
+    }
+}
+
+#[test]
 fn planned_work_waits_for_the_first_results_of_the_other_path() {
     let policy = policy_with(|policy| {
         policy.forwarded_probes = Some(Default::default());
@@ -114,7 +136,7 @@ fn planned_work_waits_for_the_first_results_of_the_other_path() {
             .for_each(|route| route.subnets = vec![Destination::parse("172.16.3.0/24").unwrap()]);
     });
     let case = |own, up_ms| {
-        let evidence = Evidence::healthy(&policy).tunnel(2, Verdict::Up, up_ms);
+        let evidence = pinged_through(Evidence::healthy(&policy), &[1, 2]).tunnel(2, Verdict::Up, up_ms);
         Case { own, evidence, ..Case::of(&policy) }.told(drain(1))
     };
 

@@ -144,6 +144,7 @@ impl DetourTask {
         let own = snapshot.plan.gateways.get(&gateway.id);
         DetourInputs {
             state: &snapshot.state,
+            evidence: &snapshot.evidence,
             gateway,
             address: self.kernel.address,
             tunnels,

@@ -34,6 +34,9 @@ impl AdminService {
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
         // A leader that asks for this node's own findings adapts them to the state itself.
         let examined = if request.own { examined } else { examined.for_state(&snapshot.state) };
+        let mut missing = missing::features(&self.access.policy(), self.features, &self.own_alarms.trust);
+        missing.extend(missing::unproved_detours(&snapshot, self.features));
+
         Ok(v1::DoctorReply {
             answered: Some(answered),
             nodes: examined.nodes,
@@ -48,7 +51,7 @@ impl AdminService {
                 .collect(),
             failed_drill: snapshot.state.drill.as_ref().and_then(|drill| drill.failure.clone()),
             admitted_by_hand: admitted_by_hand(&snapshot.state),
-            missing: missing::features(&self.access.policy(), self.features, &self.own_alarms.trust),
+            missing,
         })
     }
 

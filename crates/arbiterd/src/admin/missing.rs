@@ -2,8 +2,11 @@
 
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
+use arbiter_control::Snapshot;
+use arbiter_core::evidence::Verdict;
 use arbiter_core::forwarded::{Targets, Uncovered};
 use arbiter_core::policy::{NodePolicy, Path, Policy, Subject};
+use arbiter_core::verdict::route::is_forwarded;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::MissingFeature;
 use std::collections::BTreeMap;
@@ -91,6 +94,29 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
         })
         .chain(coverage(policy))
         .collect()
+}
+
+/// A firewall that drops the packets of detours also drops the pings through its gateway.
+pub(super) fn unproved_detours(snapshot: &Snapshot, local: LocalFeatures) -> Option<MissingFeature> {
+    let policy = &snapshot.state.policy;
+    let is_unproved = |path: &&Path| {
+        snapshot.plan.paths.get(&path.id).is_some_and(|judged| judged.verdict == Verdict::Up)
+            && policy.address_of(&path.id).is_none()
+            && is_forwarded(policy, &snapshot.evidence, &path.id).is_none()
+    };
+    let unproved: Vec<&str> =
+        tunnels_to_sites(policy).into_iter().filter(is_unproved).map(|path| path.id.as_str()).collect();
+
+    (local.has_detour && !unproved.is_empty()).then(|| MissingFeature {
+        name: "detour-proof".into(),
+        costs: format!(
+            "no ping of another gateway has passed {}, so a detour may be dropped. A drain makes none",
+            name_list(unproved.into_iter(), NAMED)
+        ),
+        remedy: "on each gateway, let the forward chain accept the interface `detour`: `iptables -I FORWARD -i detour -j ACCEPT`, and the \
+                 same with `-o`. These pings pass no policy-based tunnel"
+            .into(),
+    })
 }
 
 /// The routes that forwarded probes leave out, once for each reason.
