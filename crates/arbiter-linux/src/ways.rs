@@ -7,9 +7,9 @@ use crate::netlink::interface;
 use crate::netlink::rules::{self, Rule};
 use crate::netlink::tables::{self, Routes};
 use crate::netlink::way::{self, Packet, Way};
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 pub use arbiter_core::detour::LINK;
@@ -94,6 +94,15 @@ impl Arrival {
     /// The kernel can't be asked.
     pub fn way_into(&self, network: Ipv4Net) -> io::Result<Way> {
         self.way_to(samples(network)[0])
+    }
+
+    /// Where a packet for this IPv6 network would go that arrives on the same interface. No detour takes such packets.
+    ///
+    /// # Errors
+    /// The kernel can't be asked.
+    pub fn way_into_ipv6(&self, network: Ipv6Net) -> io::Result<Way> {
+        let to = network.addr() | (Ipv6Addr::from_bits(u128::MAX / 3) & network.hostmask());
+        way::of(&Packet { to: to.into(), from: None, ..self.packet(FAR_AWAY) })
     }
 
     pub(crate) fn way_to(&self, to: Ipv4Addr) -> io::Result<Way> {

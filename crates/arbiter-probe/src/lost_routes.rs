@@ -12,10 +12,10 @@ use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole};
 use arbiter_core::state::ClusterState;
 use arbiter_linux::{Arrival, Way, WayChanges, own_way};
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -30,6 +30,9 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// When to try again if the kernel can't be asked.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
+
+/// Reserved addresses. No host has a route for them but its default route.
+const FAR_AWAY_IPV6: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0x4000, 0, 0, 0, 0, 0, 0, 0), 3);
 
 /// Why each of some probes does not count as `Up`.
 type Reasons = BTreeMap<ProbeId, String>;
@@ -96,9 +99,15 @@ async fn look(me: NodeId, policy: &Arc<Policy>, memory: &mut Memory) -> io::Resu
     reasons
 }
 
-/// The networks whose packets this process has seen enter the tunnel of each path.
 #[derive(Debug, Clone, Default)]
-struct Memory(BTreeMap<PathId, BTreeSet<Ipv4Net>>);
+struct Memory(BTreeMap<PathId, Entered>);
+
+/// The networks whose packets this process has seen enter the tunnel of a path.
+#[derive(Debug, Clone, Default)]
+struct Entered {
+    ipv4: BTreeSet<Ipv4Net>,
+    ipv6: BTreeSet<Ipv6Net>,
+}
 
 impl Memory {
     fn judge(&mut self, me: NodeId, policy: &Policy) -> io::Result<Reasons> {
@@ -119,7 +128,9 @@ impl Memory {
             let Some(tunnel) = Tunnel::of(&probes, from_vpc)? else { continue };
 
             let entered = self.0.entry(path.clone()).or_default();
-            if let Some(network) = tunnel.lost_among(&networks_of(policy, path), entered)? {
+            let lost_ipv4 = tunnel.lost_among(&networks_of(policy, path), &mut entered.ipv4)?;
+            let lost_ipv6 = tunnel.lost_among_ipv6(&ipv6_networks_of(policy, path), &mut entered.ipv6)?;
+            if let Some(network) = lost_ipv4.map(IpNet::V4).or(lost_ipv6.map(IpNet::V6)) {
                 let why = tunnel.explain(network)?;
                 reasons.extend(probes.iter().map(|probe| (probe.id.clone(), why.clone())));
             }
@@ -148,15 +159,26 @@ fn answered_by_this_host(probes: &[&Probe]) -> io::Result<Reasons> {
     Ok(reasons)
 }
 
+fn destinations_of(policy: &Policy, path: &PathId) -> impl Iterator<Item = Destination> {
+    policy.routes.iter().filter(|route| route.paths.contains(path)).filter_map(|route| route.network())
+}
+
 /// The IPv4 destinations of the routes that can take a path.
 fn networks_of(policy: &Policy, path: &PathId) -> BTreeSet<Ipv4Net> {
-    let routes = policy.routes.iter().filter(|route| route.paths.contains(path));
-    let destinations = routes.filter_map(|route| route.network());
-    destinations
+    destinations_of(policy, path)
         .filter_map(|destination| match destination {
             // Only EC2 knows its networks. Something must enter the tunnel.
             Destination::PrefixList(_) => Some(EVERYTHING),
             Destination::Network(_) => destination.ipv4(),
+        })
+        .collect()
+}
+
+fn ipv6_networks_of(policy: &Policy, path: &PathId) -> BTreeSet<Ipv6Net> {
+    destinations_of(policy, path)
+        .filter_map(|destination| match destination {
+            Destination::Network(IpNet::V6(network)) => Some(network),
+            _ => None,
         })
         .collect()
 }
@@ -212,6 +234,35 @@ impl<'a> Tunnel<'a> {
         Ok(networks.first().copied().filter(|_| !has_tunnel))
     }
 
+    /// An IPv6 network counts only if it has entered before. Otherwise a gateway without IPv6 would end the failover of IPv4.
+    fn lost_among_ipv6(
+        &self,
+        networks: &BTreeSet<Ipv6Net>,
+        entered: &mut BTreeSet<Ipv6Net>,
+    ) -> io::Result<Option<Ipv6Net>> {
+        entered.retain(|network| networks.contains(network));
+
+        for &network in networks {
+            if self.has_tunnel_for(network)? {
+                entered.insert(network);
+            } else if entered.contains(&network) {
+                return Ok(Some(network));
+            }
+        }
+        Ok(None)
+    }
+
+    /// IPv6 may have another tunnel than the probed one. Any interface counts that neither default route takes.
+    fn has_tunnel_for(&self, network: Ipv6Net) -> io::Result<bool> {
+        let Way::Leaves { interface, .. } = self.from_vpc.way_into_ipv6(network)? else { return Ok(false) };
+        if self.interfaces.contains(&interface) {
+            return Ok(true);
+        }
+
+        let by_default = self.from_vpc.way_into_ipv6(FAR_AWAY_IPV6)?;
+        Ok(interface != self.from_vpc.interface && by_default.interface() != Some(&interface))
+    }
+
     /// Whether something but a lost route explains that the packets for this network don't enter the tunnel.
     fn is_served_otherwise(&self, network: Ipv4Net) -> io::Result<bool> {
         // The tunnel is only for the probed hosts.
@@ -228,16 +279,20 @@ impl<'a> Tunnel<'a> {
         }
     }
 
-    fn explain(&self, network: Ipv4Net) -> io::Result<String> {
+    fn explain(&self, network: IpNet) -> io::Result<String> {
         let tunnel = &self.interfaces[0];
-        Ok(match self.from_vpc.way_into(network)? {
+        let (way, setting) = match network {
+            IpNet::V4(network) => (self.from_vpc.way_into(network)?, "net.ipv4.ip_forward"),
+            IpNet::V6(network) => (self.from_vpc.way_into_ipv6(network)?, "net.ipv6.conf.all.forwarding"),
+        };
+
+        Ok(match way {
             Way::Leaves { interface, .. } => format!(
                 "this gateway has no route to {network} through {tunnel}, so forwarded packets would leave through {interface}. \
                  Restore the route"
             ),
             Way::Stays | Way::Refused => format!(
-                "this gateway's kernel refuses to forward packets for {network}. Check its route through {tunnel}, and \
-                 net.ipv4.ip_forward"
+                "this gateway's kernel refuses to forward packets for {network}. Check its route through {tunnel}, and {setting}"
             ),
         })
     }

@@ -9,11 +9,13 @@ use std::future::poll_fn;
 use std::io;
 
 /// When an interface goes down or loses its address, the kernel removes its routes without a word about them.
-const GROUPS: [MulticastGroup; 5] = [
+const GROUPS: [MulticastGroup; 7] = [
     MulticastGroup::Ipv4Route,
     MulticastGroup::Ipv4Rule,
     MulticastGroup::Ipv4Netconf,
     MulticastGroup::Ipv4Ifaddr,
+    MulticastGroup::Ipv6Route,
+    MulticastGroup::Ipv6Rule,
     MulticastGroup::Link,
 ];
 

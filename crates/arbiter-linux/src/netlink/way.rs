@@ -110,11 +110,18 @@ fn read(answer: &RouteMessage) -> io::Result<Way> {
 }
 
 /// The errors that stand for a dropped packet: no route, `unreachable` or no forwarding, `prohibit`, `blackhole` or an impossible source,
-/// and the reverse path filter.
+/// the reverse path filter, and a kernel without IPv6.
 fn is_refusal(error: &io::Error) -> bool {
     matches!(
         Errno::from_io_error(error),
-        Some(Errno::NETUNREACH | Errno::HOSTUNREACH | Errno::ACCESS | Errno::INVAL | Errno::XDEV)
+        Some(
+            Errno::NETUNREACH
+                | Errno::HOSTUNREACH
+                | Errno::ACCESS
+                | Errno::INVAL
+                | Errno::XDEV
+                | Errno::OPNOTSUPP
+        )
     )
 }
 

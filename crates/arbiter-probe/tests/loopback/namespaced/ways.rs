@@ -161,6 +161,32 @@ async fn a_path_is_down_while_its_route_to_the_site_is_lost() {
 }
 
 #[tokio::test]
+async fn a_path_is_down_while_its_ipv6_route_is_lost() {
+    in_namespaces_async(async {
+        gateway();
+        ip("route add 10.10.0.0/16 dev ipsec1\nroute add ::/0 dev vpc");
+        let mut policy = policy();
+        policy.routes[1].set_destination("fd00:10::/48");
+
+        // IPv6 may have a tunnel of its own.
+        for tunnel in ["ipsec1", "ipsec2"] {
+            ip(&format!("route replace fd00:10::/48 dev {tunnel}"));
+            let node = Node::start(policy.clone());
+            node.is_up().await;
+
+            ip("route delete fd00:10::/48");
+            node.is_down_although_answered("no route to fd00:10::/48 through ipsec1").await;
+            ip(&format!("route add fd00:10::/48 dev {tunnel}"));
+            node.is_up().await;
+
+            ip("route replace unreachable fd00:10::/48");
+            node.is_down_although_answered("refuses to forward packets for fd00:10::/48").await;
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn the_own_detour_neither_hides_a_lost_route_nor_its_return() {
     in_namespaces_async(async {
         gateway();
