@@ -1,17 +1,20 @@
 #!/bin/sh
-# Makes the interface `arbiter-inject`. What arbiterd sends through it arrives on the uplink, like a packet from the VPC. The uplink itself
-# is not changed.
+# Makes the interface `arbiter-inject`. What arbiterd sends through it arrives on the interface with that MAC address, like a packet from
+# the VPC. No other interface is changed.
 set -eu
 
-# Only the default route leads to this reserved address.
-uplink=$(ip -o route get 240.0.0.1 | sed -n 's/.* dev \([^ ]*\).*/\1/p')
-if [ -z "$uplink" ]; then
-    echo "this host has no default route yet, so its uplink is not known" >&2
+interfaces=$(ip -o link show | sed -n 's|^[0-9]*: \([^:@]*\).* link/ether \([0-9a-f:]*\) .*|\1 \2|p')
+if [ -z "$interfaces" ]; then
+    echo "this host has no Ethernet interface yet" >&2
     exit 1
 fi
 
 ip link add arbiter-inject type veth peer name arbiter-sink
 tc qdisc add dev arbiter-inject clsact
-tc filter add dev arbiter-inject egress protocol ip u32 match u32 0 0 action mirred ingress redirect dev "$uplink"
+while read -r name mac; do
+    tc filter add dev arbiter-inject egress pref 1 protocol ip u32 match ether dst "$mac" action mirred ingress redirect dev "$name"
+done <<EOF
+$interfaces
+EOF
 ip link set arbiter-sink up
 ip link set arbiter-inject up

@@ -20,7 +20,7 @@ import kernel_forms
 import steps
 import systems
 from kernel_cluster import FAILBACK_AFTER_S, PROGRAMS, Cluster
-from kernel_hosts import SIDES, SITE, SITE_HOST, Vpc, ask_ec2, eventually, make_hosts
+from kernel_hosts import SIDES, SITE, SITE_HOST, Side, Vpc, ask_ec2, eventually, make_hosts
 from systems import run, until
 
 # Where the virtual machine has the files of the test.
@@ -34,6 +34,10 @@ CUT_COSTS_MS = 300
 # The core router ignores a change of a route within this time after the last one (MinLSArrival, RFC 2328). A cut so soon after a failback
 # loses the answers for 2 s, until OSPF repeats the change: see "Put the routers on a common network" in docs/tunnels.md.
 OSPF_IGNORES_S = 1
+
+# The MTU of a narrow hop, and how soon a route must leave one that is a black hole.
+NARROW_BYTES = 1300
+BLACK_HOLE_LEFT_S = 10
 
 SERVER = """
 import socket
@@ -293,6 +297,35 @@ def probe_recovers_after_a_nat_has_lacked_its_rule(site: Installation) -> None:
     expect(len(flows) <= 35, "the probe has at most 35 entries")
 
 
+def narrow(side: Side) -> None:
+    """The internet gets a narrow hop between the ends of a tunnel."""
+    run("ip", "route", "add", side.router, "dev", f"router-{side.number}", "mtu", "lock", str(NARROW_BYTES))
+
+
+def large_ping(site: Installation, side: Side) -> str:
+    """What `ping` says about packets that fit the tunnel's interface, and not a narrow hop."""
+    return site.hosts[f"private-{side.number}"].run(f"ping -c 3 -W 1 -M do -s {NARROW_BYTES} {SITE_HOST} 2>&1 || true")
+
+
+def route_stays_with_a_narrow_hop_that_is_discovered(site: Installation) -> None:
+    expect(" 0% packet loss" in large_ping(site, SIDES[1]), "large packets pass at first")
+    narrow(SIDES[1])
+
+    site.hosts["private-2"].run(f"ping -q -c {2 * BLACK_HOLE_LEFT_S} {SITE_HOST} | grep ' 0% packet loss'")
+    expect("Frag needed" in large_ping(site, SIDES[1]), "users learn of the hop")
+    expect("path-avoided" not in json.dumps(site.cluster.ask("history")) and site.is_at_rest(), "that is no fault")
+
+
+def route_leaves_a_narrow_hop_whose_messages_are_filtered(site: Installation) -> None:
+    run("nft", "add chain ip internet own { type filter hook output priority 0; }; add rule ip internet own icmp type 3 drop")
+    began = time.monotonic()
+    narrow(SIDES[0])
+
+    until(BLACK_HOLE_LEFT_S, lambda: site.vpc.targets[1] == 2)
+    site.notes.append(f"the route has left after {time.monotonic() - began:.1f} s")
+    eventually(10, lambda: "path-avoided" in site.alarms())
+
+
 RENDERED = [tunnels_come_up_with_esp_in_the_kernel, gateways_and_the_site_reach_each_other, cluster_finds_no_problem]
 FAILOVER = [route_leaves_a_cut_tunnel_and_returns, detour_carries_the_traffic_while_ec2_refuses]
 
@@ -307,6 +340,15 @@ FORMS: dict[str, tuple[kernel_forms.Rendered | kernel_forms.Vti, list[Callable[[
             drill_fails_if_the_second_router_does_not_announce_the_vpc,
             path_is_down_while_its_rendered_route_is_lost,
             alarm_says_that_nothing_returns,
+        ],
+    ),
+    "narrow-hop": (
+        kernel_forms.Rendered(policy_based=False, has_forwarded_probes=True),
+        [
+            tunnels_come_up_with_esp_in_the_kernel,
+            cluster_finds_no_problem,
+            route_stays_with_a_narrow_hop_that_is_discovered,
+            route_leaves_a_narrow_hop_whose_messages_are_filtered,
         ],
     ),
     "policy-based": (kernel_forms.Rendered(policy_based=True), [*RENDERED, *FAILOVER]),

@@ -14,17 +14,20 @@ CHARON_LOG = "charon {\n filelog {\n  stderr {\n   default = 1\n  }\n }\n}\n"
 CORE_ROUTER = f"router ospf\n network {SITE} area 0\n"
 FRR_OPTIONS = "--log stdout --vty_port 0 --config_file"
 
+FORWARDED_PROBES = f'\n[forwarded_probes]\nhosts = ["{SITE_HOST}"]\n'
+
 
 class Rendered:
     """What `arbiterctl tunnels render` writes for the stack's configuration. The site knows only what OSPF tells it."""
 
     bfd = True
 
-    def __init__(self, policy_based: bool) -> None:
+    def __init__(self, policy_based: bool, has_forwarded_probes: bool = False) -> None:
         self.policy_based = policy_based
+        self.has_forwarded_probes = has_forwarded_probes
 
     def configuration(self) -> str:
-        text = stack_configuration(self.bfd)
+        text = stack_configuration(self.bfd) + (FORWARDED_PROBES if self.has_forwarded_probes else "")
         return text.replace("[[tunnel]]\n", "[[tunnel]]\npolicy_based = true\n") if self.policy_based else text
 
     def install(self, hosts: dict[str, Host], cluster: Cluster) -> None:
@@ -43,6 +46,7 @@ class Rendered:
             gateway = hosts[f"gateway-{side.number}"]
             install_end(gateway, [tunnel / "gateway", rendered / "link" / gateway.name], side)
             start_link(gateway)
+            gateway.run(f"sh {REPOSITORY}/deploy/package/inject.sh")
 
         start_core_router(hosts["site"])
 

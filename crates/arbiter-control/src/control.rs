@@ -43,9 +43,11 @@ pub(crate) enum Message {
     SharedPairs(oneshot::Sender<BTreeSet<Pair>>),
 }
 
-/// What the sender of forwarded probes needs to know of the other nodes.
+/// What the sender of forwarded probes needs to know of the other nodes, and of EC2.
 #[derive(Debug)]
 pub struct OtherProbes {
+    /// The address of the interface at which the routes to this gateway point, once EC2 has shown it.
+    pub uplink_address: Option<Ipv4Addr>,
     /// This node hears a majority.
     pub is_in_touch: bool,
     /// The sources whose subnets lose probes of other nodes.

@@ -234,6 +234,7 @@ impl Observed {
         self.provider.follow(&policy);
         self.reads.request(now);
         self.report_table.set_stale_after(policy.timing.report_stale_after_ms);
+        self.report_table.set_zones(policy.nodes.iter().map(|node| (node.id, node.zone.clone())).collect());
         let peers = self.peers();
         self.report_table.retain(|node| peers.contains(&node));
         self.follow_probes(&policy, has_skipped && !planted(Bug::SkippedPolicyTrusted));

@@ -17,6 +17,7 @@ use arbiter_core::plan::PlannedAction;
 use arbiter_core::policy::{Policy, Target};
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 /// How long the result of a dry run is valid. A permission that is granted or revoked is noticed within this time.
@@ -373,6 +374,11 @@ impl ProviderView {
             target_for_ms: now.since_ms(held.since),
         };
         self.routes.iter().map(|(id, held)| (id.clone(), facts(held))).collect()
+    }
+
+    /// That of the network interface of a node's gateway, at any age.
+    pub fn interface_address(&self, node: NodeId) -> Option<Ipv4Addr> {
+        self.instances.get(&self.policy.gateway_of_node(node)?.id)?.seen.interface_address
     }
 
     pub fn instance_facts(&self, now: MonoMs) -> BTreeMap<GatewayId, InstanceFacts> {

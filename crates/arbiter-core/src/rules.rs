@@ -18,7 +18,8 @@ rules! {
     "report.buffered-is-old":
         "A report that was buffered on the way counts as old when it arrives."
     "report.relay":
-        "Each node passes on the newest report of every other node, so a broken connection hides no node that a third one can reach."
+        "Three nodes pass on the reports of each node to each other one, and all do if that one misses them. So a broken connection \
+         hides no node that a third one can reach."
     "report.never-heard":
         "A node that was never heard counts as silent only after the observer has listened for `report_stale_after`."
     "report.at-each-transition":
@@ -245,7 +246,8 @@ rules! {
     "detour.ends-when-the-tunnel-works":
         "A detour ends when all probes of the gateway's own tunnel are `Up`."
     "detour.before-planned-work":
-        "A gateway that is drained or shuts down makes a detour at once, if another one works and is not drained."
+        "A gateway that is drained or shuts down makes a detour at once, if another one works and is not drained, and pings over the \
+         link have passed both."
     "detour.halts":
         "While the cluster is paused or observes, no detour begins."
     "detour.only-for-the-site":

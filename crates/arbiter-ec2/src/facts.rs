@@ -134,6 +134,7 @@ pub(crate) fn instance_seen(
         interface_attached: interface
             .and_then(attached_instance)
             .is_some_and(|id| id == gateway.instance.as_str() || !gateway.has_instance()),
+        interface_address: interface.and_then(|interface| interface.private_ip_address()?.parse().ok()),
         source_dest_check: interface.and_then(NetworkInterface::source_dest_check).unwrap_or(false),
         keeps_address: !interface.is_some_and(has_temporary_address)
             && !instance.is_some_and(|it| has_other_temporary_address(it, &gateway.interface)),

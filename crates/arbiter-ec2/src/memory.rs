@@ -76,6 +76,7 @@ impl Memory {
             seen.initializing = fresh.is_some_and(|old| old.seen.initializing);
         }
         if !shown.interface {
+            seen.interface_address = any.and_then(|old| old.interface_address);
             seen.interface_is_temporary = any.is_some_and(|old| old.interface_is_temporary);
             let fresh = fresh(interface);
             seen.interface_attached = fresh.is_none_or(|old| old.seen.interface_attached);

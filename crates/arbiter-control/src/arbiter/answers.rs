@@ -70,8 +70,12 @@ impl Arbiter {
             Message::SharedPairs(reply) => answer(reply, self.observed.shared_pairs()),
             Message::ForwardedProbes(results, reply) => {
                 self.observed.forwarded_probes = results;
-                let losing_sources = self.observed.losing_sources_of_others();
-                answer(reply, OtherProbes { is_in_touch: self.observed.is_in_touch(now), losing_sources });
+                let others = OtherProbes {
+                    uplink_address: self.observed.provider.interface_address(self.observed.settings.me),
+                    is_in_touch: self.observed.is_in_touch(now),
+                    losing_sources: self.observed.losing_sources_of_others(),
+                };
+                answer(reply, others);
             }
         }
     }

@@ -37,6 +37,8 @@ pub struct InstanceSeen {
     pub initializing: bool,
     /// The interface is attached to this instance.
     pub interface_attached: bool,
+    /// The interface's primary address. By it, the gateway finds the interface at which its routes point.
+    pub interface_address: Option<Ipv4Addr>,
     /// The source/destination check of the interface is on.
     pub source_dest_check: bool,
     /// The instance keeps its address when it is stopped: it has an Elastic IP, or no public address.
@@ -65,6 +67,7 @@ impl InstanceSeen {
             impaired: false,
             initializing: false,
             interface_attached: true,
+            interface_address: None,
             source_dest_check: false,
             keeps_address: true,
             auto_scaling_group: None,

@@ -25,4 +25,5 @@ pub use packets::{Loss, Packet, Packets, Reach, Stage};
 pub(crate) use running::INTERVAL_MS;
 pub(crate) use sender::OPEN_MAX;
 pub use sender::{Due, Sender, Sighting};
-pub use targets::{PROBES_MAX, Targets, Uncovered, far_end_probe, is_to_host_of, sources};
+pub(crate) use targets::PER_PATH_MAX;
+pub use targets::{PROBES_MAX, Targets, Uncovered, far_end_probe, is_on_internet, is_to_host_of, sources};

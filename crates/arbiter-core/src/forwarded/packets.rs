@@ -23,6 +23,7 @@ pub struct Packets(u8);
 impl Packets {
     pub const NONE: Self = Self(0);
     pub const ALL: Self = Self(7);
+    pub const PINGS: Self = Self(Packet::FullSize as u8 | Packet::Ping as u8);
 
     /// Ignores the packets of later releases.
     pub const fn from_bits(bits: u32) -> Self {

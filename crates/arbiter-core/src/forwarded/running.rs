@@ -69,6 +69,8 @@ fn is_same_loss(one: Reach, other: Reach) -> bool {
 pub(super) struct Running {
     /// Its place among the probes of all gateways.
     pub number: usize,
+    /// Those that its target gets.
+    pub packets: Packets,
     pub result: Option<Measured>,
     pub is_not_injected: bool,
     /// Something has happened that may have changed its result.
@@ -94,8 +96,8 @@ pub(super) struct Running {
 
 impl Running {
     /// The same probe in a new policy.
-    pub fn renewed(self, number: usize, is_host: bool) -> Self {
-        Self { number, is_host, attempt: None, ..self }
+    pub fn renewed(self, number: usize, packets: Packets, is_host: bool) -> Self {
+        Self { number, packets, is_host, attempt: None, ..self }
     }
 
     /// `assigned`: the time for each of its routes that uses this path. `baseline`: what it has ever reached.
@@ -214,7 +216,7 @@ impl Running {
             (Role::InUse, Some(last)) if last.role == Role::InUse => self.best.delivered,
             (Role::InUse, _) => Packets::ALL,
         };
-        Reach::answered(forwarded, replies | attempt.reach.returned)
+        Reach::answered(forwarded & self.packets, (replies | attempt.reach.returned) & self.packets)
     }
 
     fn conclude(&mut self, key: &ProbeKey, attempt: &Attempt, now: MonoMs, shared: &mut Shared) {

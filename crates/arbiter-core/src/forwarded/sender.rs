@@ -5,7 +5,7 @@ use super::facts::{ProbeKey, Results};
 use super::packets::{Packet, Packets, Stage};
 use super::relaying::Relaying;
 use super::running::{Running, Shared, Stake};
-use super::targets::{Targets, far_end_probe};
+use super::targets::{Targets, far_end_probe, packets_for};
 use crate::evidence::Verdict;
 use crate::ids::{NodeId, PathId, ProbeId, RouteId};
 use crate::policy::{Policy, Subject};
@@ -135,8 +135,12 @@ impl Sender {
         for (number, key) in
             self.keys.iter().enumerate().filter(|(_, key)| policy.node_of_path(&key.path) == Some(self.me))
         {
-            let probe =
-                known.remove(key).unwrap_or_default().renewed(number, policy.is_probed_host(key.target));
+            let packets = packets_for(policy, key.target);
+            let probe = known.remove(key).unwrap_or_default().renewed(
+                number,
+                packets,
+                policy.is_probed_host(key.target),
+            );
             self.tunnels.entry(key.path.clone()).or_default().probes.insert(key.clone(), probe);
         }
     }
@@ -268,7 +272,7 @@ impl Tunnel {
         for (key, probe) in &mut self.probes {
             let step = probe.advance(key, now, reference, self.converges_until, &mut self.shared);
             if let Step::Repeat(packets) = step {
-                due.push(Due { number: probe.number, packets });
+                due.push(Due { number: probe.number, packets: packets & probe.packets });
             }
             if let Some(steady_ms) = steady_ms {
                 probe.learn_standby_replies(now, self.converges_until, steady_ms);
@@ -296,7 +300,7 @@ impl Tunnel {
         let mut due = Vec::new();
         for probe in waiting {
             probe.begin(now, self.converges_until, reference);
-            due.push(Due { number: probe.number, packets: Packets::ALL });
+            due.push(Due { number: probe.number, packets: probe.packets });
         }
         due
     }

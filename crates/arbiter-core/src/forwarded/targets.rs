@@ -1,6 +1,7 @@
 //! Which forwarded probes a policy asks for, and which routes they leave out.
 
 use super::facts::ProbeKey;
+use super::packets::Packets;
 use crate::destination::Destination;
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Policy, Probe, Route};
@@ -8,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// A path begins four attempts a second. With so many probes, each has had its turn before a trial ends.
-const PER_PATH_MAX: usize = 64;
+pub(crate) const PER_PATH_MAX: usize = 64;
 
 /// Those of all paths. Each adds about 50 bytes to a report.
 pub const PROBES_MAX: usize = 1_024;
@@ -19,7 +20,7 @@ const SOURCE_OFFSET: u32 = 3;
 /// Why the probes don't measure a route up to a host of its destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Uncovered {
-    /// They are off, it is a default or IPv6 route, or none of its paths is a gateway's tunnel with a ping.
+    /// They are off, it is a route for IPv6 or a prefix list, or none of its paths is a gateway's tunnel with a ping.
     Unsupported,
     NoSubnets,
     TooMany,
@@ -37,6 +38,18 @@ pub fn sources<'a>(policy: &'a Policy, route: &'a Route) -> impl Iterator<Item =
 pub fn is_to_host_of(policy: &Policy, route: &Route, key: &ProbeKey) -> bool {
     policy.is_probed_host(key.target)
         && route.network().is_some_and(|network| network.contains(key.target.into()))
+}
+
+/// Whether only a default route leads to a public address.
+pub fn is_on_internet(policy: &Policy, target: Ipv4Addr) -> bool {
+    !target.is_private()
+        && !target.is_link_local()
+        && policy.destination_of(target.into()).is_some_and(Destination::is_everything)
+}
+
+/// A stranger's host gets no SYN, which would look like a port scan.
+pub(super) fn packets_for(policy: &Policy, target: Ipv4Addr) -> Packets {
+    if is_on_internet(policy, target) { Packets::PINGS } else { Packets::ALL }
 }
 
 /// The gateway's own probe of a tunnel. Its target is the *far end*, and its loss is the reference for that of forwarded probes.
@@ -140,9 +153,8 @@ fn probes_of(
     far_ends: &BTreeMap<&PathId, Ipv4Addr>,
     hosts: &[Ipv4Addr],
 ) -> Result<BTreeSet<ProbeKey>, Uncovered> {
-    let is_to_site =
-        route.network().is_some_and(|network| network.ipv4().is_some() && !network.is_everything());
-    if !is_to_site || !route.paths.iter().any(|path| far_ends.contains_key(path)) {
+    let is_ipv4 = route.network().is_some_and(|network| network.ipv4().is_some());
+    if !is_ipv4 || !route.paths.iter().any(|path| far_ends.contains_key(path)) {
         return Err(Uncovered::Unsupported);
     }
     match policy.subnets_of(route).len() {

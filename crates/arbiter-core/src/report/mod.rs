@@ -8,6 +8,7 @@ mod arrivals;
 mod crashes;
 mod halts;
 mod probes;
+mod relays;
 mod report_table;
 
 pub use report_table::{Change, ReportTable};

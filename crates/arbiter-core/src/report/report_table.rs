@@ -4,6 +4,7 @@ use super::arrivals::Arrivals;
 use super::crashes::Crashes;
 use super::halts::Halts;
 use super::probes::ProbeMemory;
+use super::relays::{Relays, is_missed};
 use super::{Echo, Report, ReportBatch, ReportedProbe};
 use crate::evidence::{Ending, NodeFacts, ProbeFact, Verdict};
 use crate::follow::{self, Heard};
@@ -46,6 +47,7 @@ pub struct ReportTable {
     crashes: BTreeMap<NodeId, Crashes>,
     halts: Halts,
     arrivals: Arrivals,
+    relays: Relays,
     stale_after_ms: u64,
     changes: u64,
 }
@@ -69,6 +71,7 @@ impl ReportTable {
             crashes,
             halts,
             arrivals: Arrivals::default(),
+            relays: Relays::default(),
             stale_after_ms,
             changes: 0,
         }
@@ -77,6 +80,11 @@ impl ReportTable {
     /// Sets how long two reports may be apart before this counts as a gap.
     pub const fn set_stale_after(&mut self, stale_after_ms: u64) {
         self.stale_after_ms = stale_after_ms;
+    }
+
+    /// Sets the zone of each node of the cluster.
+    pub fn set_zones(&mut self, zones: BTreeMap<NodeId, String>) {
+        self.relays.zones = zones;
     }
 
     /// This process stood still in this period, or may have. The period does not count as silence of other nodes.
@@ -123,12 +131,17 @@ impl ReportTable {
         &self.own
     }
 
-    /// The message for a peer: this node's own report, and what it has received from all others.
+    /// The message for a peer: this node's own report, and those of others that it passes on.
     pub fn batch_for(&self, peer: NodeId) -> ReportBatch {
-        let relayed = self.held.iter().filter(|(node, _)| **node != peer);
+        let of_peer = self.report(peer);
+        let is_relayed = |report: &&Arc<Report>| {
+            report.node != peer
+                && (self.relays.is_chosen(self.me, report.node, peer)
+                    || is_missed(report, of_peer, self.stale_after_ms))
+        };
         ReportBatch {
             own: Arc::clone(&self.own),
-            relayed: relayed.map(|(_, report)| Arc::clone(report)).collect(),
+            relayed: self.held.values().filter(is_relayed).cloned().collect(),
         }
     }
 

@@ -5,6 +5,7 @@ mod policies;
 mod probes;
 mod receivers;
 mod structure;
+mod subnets;
 mod whole;
 
 use arbiter_core::policy::Policy;

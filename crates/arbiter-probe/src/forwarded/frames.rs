@@ -3,11 +3,13 @@
 //! NAT may change their addresses, ports and identifiers. So each has a *cookie* that its reply repeats: the first four bytes of a ping's
 //! data, or the sequence number of a SYN. Its upper half is [`MAGIC`], and the lower one twice the number of the probe.
 
+use super::size::{MSS_MAX, TooBig};
 use arbiter_core::forwarded::{Packet, ProbeKey};
 use arbiter_linux::WITHOUT_DETOUR;
+use etherparse::icmpv4::DestUnreachableHeader::FragmentationNeeded;
 use etherparse::{
     Icmpv4Slice, Icmpv4Type, IpDscp, IpHeaders, IpNumber, Ipv4Header, Ipv4HeaderSlice, PacketBuilder,
-    TcpHeaderSlice,
+    TcpHeaderSlice, TcpOptionElement,
 };
 use std::io;
 use std::net::Ipv4Addr;
@@ -43,8 +45,8 @@ impl Request<'_> {
             source: self.key.source.octets(),
             destination: self.key.target.octets(),
             time_to_live: 64,
-            // A line with a smaller MTU does no harm if the kernel knows of it. It then fragments the ping.
-            dont_fragment: false,
+            // As TCP does. A fragmented ping would pass a narrow hop that drops the users' segments.
+            dont_fragment: true,
             identification: self.port,
             dscp: IpDscp::try_new(WITHOUT_DETOUR >> 2).map_err(io::Error::other)?,
             ..Ipv4Header::default()
@@ -54,7 +56,11 @@ impl Request<'_> {
 
         let mut frame = Vec::new();
         let written = match packet {
-            Packet::Syn => builder.tcp(self.port, PORT, self.cookie(), u16::MAX).syn().write(&mut frame, &[]),
+            Packet::Syn => {
+                let syn = builder.tcp(self.port, PORT, self.cookie(), u16::MAX).syn();
+                let options = [TcpOptionElement::MaximumSegmentSize(MSS_MAX)];
+                syn.options(&options).map_err(io::Error::other)?.write(&mut frame, &[])
+            }
             Packet::Ping | Packet::FullSize => {
                 let length = if packet == Packet::FullSize { self.mtu.max(SMALL_BYTES) } else { SMALL_BYTES };
                 let data: Vec<u8> =
@@ -70,21 +76,39 @@ impl Request<'_> {
     }
 }
 
+/// A packet that concerns the probes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Recognised {
+    Probe(OfProbe),
+    TooBig(TooBig),
+}
+
 /// A packet of a probe, or its reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Recognised {
+pub(super) struct OfProbe {
     pub number: usize,
     pub packet: Packet,
     pub is_reply: bool,
     /// Its address at the site.
     pub remote: Ipv4Addr,
+    /// The maximum segment size that a SYN names.
+    pub mss: Option<u16>,
 }
 
 /// `bytes`: the beginning of an IPv4 packet.
 pub(super) fn recognise(bytes: &[u8]) -> Option<Recognised> {
+    of_probe(bytes).map(Recognised::Probe).or_else(|| too_big(bytes).map(Recognised::TooBig))
+}
+
+fn split(bytes: &[u8]) -> Option<(Ipv4HeaderSlice<'_>, &[u8])> {
     let header = Ipv4HeaderSlice::from_slice(bytes).ok()?;
     let payload = bytes.get(header.slice().len()..)?;
-    let Transport { cookie, packet, is_reply } = match header.protocol() {
+    Some((header, payload))
+}
+
+fn of_probe(bytes: &[u8]) -> Option<OfProbe> {
+    let (header, payload) = split(bytes)?;
+    let Transport { cookie, packet, is_reply, mss } = match header.protocol() {
         IpNumber::ICMP => of_ping(payload)?,
         IpNumber::TCP => of_segment(payload)?,
         _ => return None,
@@ -92,13 +116,14 @@ pub(super) fn recognise(bytes: &[u8]) -> Option<Recognised> {
 
     let remote = if is_reply { header.source_addr() } else { header.destination_addr() };
     let number = usize::from(cookie as u16 >> 1);
-    (cookie >> 16 == MAGIC).then_some(Recognised { number, packet, is_reply, remote })
+    (cookie >> 16 == MAGIC).then_some(OfProbe { number, packet, is_reply, remote, mss })
 }
 
 struct Transport {
     cookie: u32,
     packet: Packet,
     is_reply: bool,
+    mss: Option<u16>,
 }
 
 fn of_ping(bytes: &[u8]) -> Option<Transport> {
@@ -110,7 +135,8 @@ fn of_ping(bytes: &[u8]) -> Option<Transport> {
     };
 
     let packet = [Packet::Ping, Packet::FullSize].into_iter().find(|packet| *packet as u16 == echo.seq)?;
-    Some(Transport { cookie: u32::from_be_bytes(*icmp.payload().first_chunk()?), packet, is_reply })
+    let cookie = u32::from_be_bytes(*icmp.payload().first_chunk()?);
+    Some(Transport { cookie, packet, is_reply, mss: None })
 }
 
 fn of_segment(bytes: &[u8]) -> Option<Transport> {
@@ -119,5 +145,32 @@ fn of_segment(bytes: &[u8]) -> Option<Transport> {
         true => (tcp.source_port(), tcp.acknowledgment_number()),
         false => (tcp.destination_port(), tcp.sequence_number()),
     };
-    (port == PORT).then_some(Transport { cookie, packet: Packet::Syn, is_reply: tcp.ack() })
+
+    let mss = tcp.options_iterator().flatten().find_map(|option| match option {
+        TcpOptionElement::MaximumSegmentSize(mss) => Some(mss),
+        _ => None,
+    });
+    (port == PORT).then_some(Transport { cookie, packet: Packet::Syn, is_reply: tcp.ack(), mss })
+}
+
+/// A router need not quote more of a ping than its header (RFC 792), so the cookie may be missing.
+fn too_big(bytes: &[u8]) -> Option<TooBig> {
+    let (_, icmp) = split_icmp(bytes)?;
+    let Icmpv4Type::DestinationUnreachable(FragmentationNeeded { next_hop_mtu }) = icmp.icmp_type() else {
+        return None;
+    };
+
+    let (quoted, ping) = split_icmp(icmp.payload())?;
+    let Icmpv4Type::EchoRequest(echo) = ping.icmp_type() else { return None };
+    Some(TooBig {
+        source: quoted.source_addr(),
+        target: quoted.destination_addr(),
+        port: echo.id,
+        mtu: next_hop_mtu.into(),
+    })
+}
+
+fn split_icmp(bytes: &[u8]) -> Option<(Ipv4HeaderSlice<'_>, Icmpv4Slice<'_>)> {
+    let (header, payload) = split(bytes).filter(|(header, _)| header.protocol() == IpNumber::ICMP)?;
+    Some((header, Icmpv4Slice::from_slice(payload).ok()?))
 }

@@ -1,45 +1,21 @@
 //! Forwarded probes in the kernel of this host.
 
-use super::frames::Request;
-use super::tap::{Seen, Tap};
+use super::course::{Course, Links};
+use super::frames::{OfProbe, Recognised, Request};
+use super::obstacle::Obstacle;
+use super::ports::Ports;
+use super::size::{Size, TooBig};
+use super::tap::{Passage, Tap};
 use super::task::Wire;
-use crate::interfaces::exit_of;
-use arbiter_core::forwarded::{Due, ProbeKey, Sighting, Stage, far_end_probe};
+use arbiter_core::forwarded::{Due, ProbeKey, Sighting, Stage, is_on_internet};
 use arbiter_core::ids::PathId;
 use arbiter_core::policy::Policy;
-use arbiter_linux::{Arrival, Way, WayChanges, own_way};
+use arbiter_linux::WayChanges;
 use futures::FutureExt as _;
-use nix::ifaddrs::getifaddrs;
-use nix::net::if_::if_nametoindex;
-use nix::sys::socket::LinkAddr;
-use socket2::{Domain, Socket, Type};
 use std::collections::BTreeMap;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-/// What is sent through this interface arrives on the uplink. `arbiterd-inject.service` makes it.
-const INJECTION: &str = "arbiter-inject";
-
-/// Its MTU. No line to a site is expected to carry more.
-const MTU_MAX: usize = 1_500;
-
-/// The dynamic ports begin here (RFC 6335).
-const FIRST_PORT: u16 = 49_152;
-
-#[derive(Debug, thiserror::Error)]
-enum Obstacle {
-    #[error("it has no interface `{INJECTION}`")]
-    NoInjection,
-    #[error("it has no default route into the VPC")]
-    NoUplink,
-    #[error("{0} has no interface of its own, and policy-based tunnels are not supported")]
-    NoTunnel(PathId),
-    #[error("no packet socket can be opened ({0}): the unit needs CAP_NET_RAW and AF_PACKET")]
-    NoSocket(io::Error),
-    #[error("the kernel refuses a probe: {0}")]
-    Kernel(#[from] io::Error),
-}
+use std::time::Instant;
 
 /// For each path, the packets of forwarded probes that its tunnel has sent. They are no users' traffic. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -59,12 +35,13 @@ impl Tally {
 pub struct HostWire {
     tally: Tally,
     open: Option<Open>,
+    uplink_address: Option<Ipv4Addr>,
     exchanges: usize,
 }
 
 impl HostWire {
     pub const fn new(tally: Tally) -> Self {
-        Self { tally, open: None, exchanges: 0 }
+        Self { tally, open: None, uplink_address: None, exchanges: 0 }
     }
 
     fn try_send(&mut self, policy: &Policy, due: Due, key: &ProbeKey) -> Result<(), Obstacle> {
@@ -72,12 +49,16 @@ impl HostWire {
             Some(open) => open,
             closed => closed.insert(Open::new()?),
         };
-        let mtu = open.course(policy, key)?.mtu;
-        let uplink_mac = open.links.uplink.addr().ok_or(Obstacle::NoUplink)?;
+        let probe = open.probe(policy, key, self.uplink_address)?;
 
         self.exchanges = self.exchanges.wrapping_add(1);
-        let port = source_port(policy, &key.path, self.exchanges);
-        let request = Request { key, number: due.number, port, uplink_mac, mtu };
+        let request = Request {
+            key,
+            number: due.number,
+            port: probe.ports.for_exchange(self.exchanges),
+            uplink_mac: probe.course.uplink.addr().ok_or(Obstacle::NoUplink)?,
+            mtu: probe.size.bytes(probe.course.mtu_towards(key.target)?, Instant::now()),
+        };
         for packet in due.packets.iter() {
             open.tap.inject(&request.frame(packet)?, &open.links.injection)?;
         }
@@ -85,20 +66,16 @@ impl HostWire {
     }
 }
 
-/// It is also the identifier of the pings. Each path has a range of its own: otherwise the requests through a standby would open a stateful
-/// firewall there for the replies of the path in use, and hide asymmetric routing.
-fn source_port(policy: &Policy, path: &PathId, exchange: usize) -> u16 {
-    let mut ports = FIRST_PORT..=u16::MAX;
-    let share = (ports.len() / policy.paths.len().max(1)).max(1);
-    let place = policy.paths.iter().position(|other| other.id == *path).unwrap_or(0);
-
-    ports.nth(place * share + exchange % share).unwrap_or(FIRST_PORT)
-}
-
 impl Wire for HostWire {
+    fn use_uplink(&mut self, address: Option<Ipv4Addr>) {
+        if std::mem::replace(&mut self.uplink_address, address) != address {
+            self.open.iter_mut().for_each(Open::outdate_courses);
+        }
+    }
+
     fn send(&mut self, policy: &Policy, due: Due, key: &ProbeKey) -> Result<(), String> {
         let sent = self.try_send(policy, due, key);
-        if sent.as_ref().is_err_and(|obstacle| !matches!(obstacle, Obstacle::NoTunnel(_))) {
+        if sent.as_ref().is_err_and(|obstacle| !obstacle.is_of_one_probe()) {
             self.close();
         }
         sent.map_err(|obstacle| obstacle.to_string())
@@ -106,16 +83,27 @@ impl Wire for HostWire {
 
     fn sightings(&mut self, keys: &[ProbeKey]) -> Vec<Sighting> {
         let Some(open) = &mut self.open else { return Vec::new() };
-        open.courses.retain(|key, _| keys.binary_search(key).is_ok());
+        open.probes.retain(|key, _| keys.binary_search(key).is_ok());
 
-        match open.tap.read() {
-            Ok(seen) => seen.iter().flat_map(|seen| open.sightings(seen, keys, &self.tally)).collect(),
+        let seen = match open.tap.read() {
+            Ok(seen) => seen,
             Err(error) => {
                 tracing::warn!(%error, "the socket of the forwarded probes has failed, and is opened anew");
                 self.close();
-                Vec::new()
+                return Vec::new();
+            }
+        };
+
+        let mut sightings = Vec::new();
+        for (what, passage) in seen {
+            match what {
+                Recognised::Probe(packet) => {
+                    sightings.extend(open.follow(packet, passage, keys, &self.tally))
+                }
+                Recognised::TooBig(message) => open.note_too_big(message, passage),
             }
         }
+        sightings
     }
 
     fn close(&mut self) {
@@ -123,134 +111,121 @@ impl Wire for HostWire {
     }
 }
 
+/// A probe that this gateway has sent.
+struct Sent {
+    course: Course,
+    /// The kernel has changed since the course was read.
+    is_outdated: bool,
+    /// It takes no tunnel. Users' packets and the replies to all probes may leave through the same interface.
+    is_to_internet: bool,
+    ports: Ports,
+    size: Size,
+}
+
 /// The sockets, and what the kernel has said since its last change.
 struct Open {
     tap: Tap,
     changes: WayChanges,
     links: Links,
-    courses: BTreeMap<ProbeKey, Course>,
+    probes: BTreeMap<ProbeKey, Sent>,
 }
 
 impl Open {
     fn new() -> Result<Self, Obstacle> {
         let changes = WayChanges::subscribe()?;
         let links = Links::read()?;
-        Ok(Self { tap: Tap::open().map_err(Obstacle::NoSocket)?, changes, links, courses: BTreeMap::new() })
+        Ok(Self { tap: Tap::open().map_err(Obstacle::NoSocket)?, changes, links, probes: BTreeMap::new() })
     }
 
-    fn course(&mut self, policy: &Policy, key: &ProbeKey) -> Result<Course, Obstacle> {
+    fn outdate_courses(&mut self) {
+        self.probes.values_mut().for_each(|probe| probe.is_outdated = true);
+    }
+
+    fn probe(
+        &mut self,
+        policy: &Policy,
+        key: &ProbeKey,
+        uplink: Option<Ipv4Addr>,
+    ) -> Result<&Sent, Obstacle> {
         if self.changes.changed().now_or_never().transpose()?.is_some() {
             self.links = Links::read()?;
-            self.courses.values_mut().for_each(|course| course.is_outdated = true);
-        }
-        if let Some(course) = self.courses.get(key).filter(|course| !course.is_outdated) {
-            return Ok(*course);
+            self.outdate_courses();
         }
 
-        let course = Course::read(policy, key, &self.links)?;
-        self.courses.insert(key.clone(), course);
-        Ok(course)
+        let known = self.probes.get(key);
+        let course = match known.filter(|probe| !probe.is_outdated) {
+            Some(probe) => probe.course.clone(),
+            None => Course::read(policy, key, &self.links, uplink)?,
+        };
+        let probe = Sent {
+            course,
+            is_outdated: false,
+            is_to_internet: is_on_internet(policy, key.target),
+            ports: Ports::of(policy, &key.path),
+            size: known.map(|probe| probe.size).unwrap_or_default(),
+        };
+        Ok(self.probes.entry(key.clone()).insert_entry(probe).into_mut())
     }
 
-    fn sightings(&self, seen: &Seen, keys: &[ProbeKey], tally: &Tally) -> Vec<Sighting> {
-        let Some(key) = keys.get(seen.what.number).filter(|key| key.target == seen.what.remote) else {
+    fn follow(&mut self, seen: OfProbe, passage: Passage, keys: &[ProbeKey], tally: &Tally) -> Vec<Sighting> {
+        let Some(key) = keys.get(seen.number).filter(|key| key.target == seen.remote) else {
             return Vec::new();
         };
-        let is_on_uplink = seen.interface == self.links.uplink.ifindex();
-        let tunnel = self.courses.iter().find(|(_, course)| course.tunnel == seen.interface);
-        if let Some((through, _)) = tunnel.filter(|_| seen.is_outgoing) {
-            *tally.counts().entry(through.path.clone()).or_default() += 1;
-        }
-
-        let stages: &[Stage] = match (seen.what.is_reply, seen.is_outgoing) {
-            (false, false) if is_on_uplink => &[Stage::Injected],
-            (false, true) if tunnel.is_some() => &[Stage::Forwarded],
-            (true, false) if self.is_on_link(key.source) => &[Stage::Returned, Stage::Delivered],
-            (true, false) => &[Stage::Returned],
-            (true, true) if tunnel.is_none() => &[Stage::Delivered],
-            _ => &[],
+        let stages = match seen.is_reply {
+            true => self.stages_of_reply(key, passage),
+            false => self.stages_of_request(key, passage),
         };
-        stages
-            .iter()
-            .map(|&stage| Sighting { number: seen.what.number, packet: seen.what.packet, stage })
-            .collect()
+
+        if let Some(path) = self.path_through(passage.interface).filter(|_| passage.is_outgoing) {
+            *tally.counts().entry(path.clone()).or_default() += 1;
+        }
+        if let (Some(mss), [Stage::Forwarded], Some(probe)) = (seen.mss, stages, self.probes.get_mut(key)) {
+            probe.size.note_mss(mss);
+        }
+        stages.iter().map(|&stage| Sighting { number: seen.number, packet: seen.packet, stage }).collect()
+    }
+
+    fn stages_of_request(&self, key: &ProbeKey, passage: Passage) -> &'static [Stage] {
+        let Some(Sent { course, .. }) = self.probes.get(key) else { return &[] };
+        match passage.is_outgoing {
+            false if passage.interface == course.uplink.ifindex() => &[Stage::Injected],
+            true if passage.interface == course.exit || self.is_tunnel(passage.interface) => {
+                &[Stage::Forwarded]
+            }
+            _ => &[],
+        }
+    }
+
+    /// The probe can be one of another gateway.
+    fn stages_of_reply(&self, key: &ProbeKey, passage: Passage) -> &'static [Stage] {
+        match passage.is_outgoing {
+            false if self.is_on_link(key.source) => &[Stage::Returned, Stage::Delivered],
+            false => &[Stage::Returned],
+            true if self.is_tunnel(passage.interface) => &[],
+            true => &[Stage::Delivered],
+        }
+    }
+
+    /// It counts only if it would reach a user.
+    fn note_too_big(&mut self, message: TooBig, passage: Passage) {
+        let is_delivered = passage.is_outgoing || self.is_on_link(message.source);
+        for (key, probe) in &mut self.probes {
+            let is_own = (key.source, key.target) == (message.source, message.target);
+            if is_delivered && is_own && probe.ports.contains(message.port) {
+                probe.size.note_too_big(message.mtu, Instant::now());
+            }
+        }
+    }
+
+    fn path_through(&self, interface: usize) -> Option<&PathId> {
+        self.probes.iter().find(|(_, probe)| probe.course.exit == interface).map(|(key, _)| &key.path)
+    }
+
+    fn is_tunnel(&self, interface: usize) -> bool {
+        self.probes.values().any(|probe| probe.course.exit == interface && !probe.is_to_internet)
     }
 
     fn is_on_link(&self, source: Ipv4Addr) -> bool {
-        self.courses.iter().any(|(key, course)| key.source == source && course.is_on_link)
-    }
-}
-
-struct Links {
-    uplink: LinkAddr,
-    injection: LinkAddr,
-}
-
-impl Links {
-    fn read() -> Result<Self, Obstacle> {
-        let uplink = Arrival::from_vpc()?.ok_or(Obstacle::NoUplink)?.interface;
-        let addresses: Vec<_> = getifaddrs().map_err(io::Error::from)?.collect();
-        let link = |name: &str| {
-            let mut own = addresses.iter().filter(|entry| entry.interface_name == name);
-            own.find_map(|entry| entry.address?.as_link_addr().copied())
-        };
-
-        Ok(Self {
-            uplink: link(&uplink).ok_or(Obstacle::NoUplink)?,
-            injection: link(INJECTION).ok_or(Obstacle::NoInjection)?,
-        })
-    }
-}
-
-/// Where the packets of a probe should go.
-#[derive(Debug, Clone, Copy)]
-struct Course {
-    /// The index of the tunnel's interface.
-    tunnel: usize,
-    mtu: usize,
-    /// The source is in the gateway's own subnet. Nobody answers ARP for it, so a reply is followed only out of the tunnel.
-    is_on_link: bool,
-    is_outdated: bool,
-}
-
-impl Course {
-    fn read(policy: &Policy, key: &ProbeKey, links: &Links) -> Result<Self, Obstacle> {
-        let no_tunnel = || Obstacle::NoTunnel(key.path.clone());
-        let name = exit_of(far_end_probe(policy, &key.path).ok_or_else(no_tunnel)?)?.ok_or_else(no_tunnel)?;
-        let tunnel = if_nametoindex(name.as_str()).map_err(io::Error::from)? as usize;
-        if tunnel == links.uplink.ifindex() {
-            return Err(no_tunnel());
-        }
-
-        let mtu = mtu_towards(key.target, &name)?;
-        let is_on_link = matches!(own_way(key.source.into(), None)?, Way::Leaves { via: None, .. });
-        Ok(Self { tunnel, mtu: mtu.min(MTU_MAX), is_on_link, is_outdated: false })
-    }
-}
-
-/// Connecting a UDP socket sends nothing.
-fn mtu_towards(target: Ipv4Addr, interface: &str) -> io::Result<usize> {
-    let socket = Socket::new(Domain::IPV4, Type::DGRAM, None)?;
-    socket.bind_device(Some(interface.as_bytes()))?;
-    socket.connect(&SocketAddrV4::new(target, FIRST_PORT).into())?;
-    Ok(rustix::net::sockopt::ip_mtu(&socket)? as usize)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use arbiter_reference::{tunnel, without_probes};
-    use std::collections::BTreeSet;
-
-    #[test]
-    fn no_two_paths_use_the_same_port() {
-        let policy = without_probes();
-        let ports = |path: PathId| -> BTreeSet<u16> {
-            (0..20_000).map(|exchange| source_port(&policy, &path, exchange)).collect()
-        };
-
-        let first = ports(tunnel(1));
-        assert_eq!(first.len(), 8_192);
-        assert!(first.is_disjoint(&ports(tunnel(2))));
+        self.probes.iter().any(|(key, probe)| key.source == source && probe.course.is_on_link)
     }
 }

@@ -14,14 +14,19 @@ use std::os::fd::AsRawFd;
 
 const SYN_OR_RST: u32 = 0x06;
 
-/// Accepts only pings, SYNs and resets with a cookie.
-const FILTER: [SockFilter; 14] = [
+/// The type and the code of ICMP's "fragmentation needed".
+const TOO_BIG: u32 = 0x0304;
+
+/// Accepts only pings, SYNs and resets with a cookie, and the messages of path MTU discovery.
+const FILTER: [SockFilter; 16] = [
     statement(BPF_LD | BPF_H | BPF_ABS, (SKF_AD_OFF + SKF_AD_PROTOCOL) as u32),
-    jump(BPF_JEQ, ETH_P_IP as u32, 0, 10),
+    jump(BPF_JEQ, ETH_P_IP as u32, 0, 12),
     // The length of the IP header, and the protocol.
     statement(BPF_LDX | BPF_B | BPF_MSH, 0),
     statement(BPF_LD | BPF_B | BPF_ABS, 9),
-    jump(BPF_JEQ, IPPROTO_ICMP as u32, 5, 0),
+    jump(BPF_JEQ, IPPROTO_ICMP as u32, 0, 2),
+    statement(BPF_LD | BPF_H | BPF_IND, 0),
+    jump(BPF_JEQ, TOO_BIG, 8, 5),
     jump(BPF_JEQ, IPPROTO_TCP as u32, 0, 6),
     // The flags, and the sequence number.
     statement(BPF_LD | BPF_B | BPF_IND, 13),
@@ -35,8 +40,9 @@ const FILTER: [SockFilter; 14] = [
     statement(BPF_RET, HEADERS_BYTES as u32),
 ];
 
-pub(super) struct Seen {
-    pub what: Recognised,
+/// Where a packet was seen.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Passage {
     /// The index of the interface.
     pub interface: usize,
     pub is_outgoing: bool,
@@ -58,7 +64,7 @@ impl Tap {
         Ok(())
     }
 
-    pub fn read(&self) -> io::Result<Vec<Seen>> {
+    pub fn read(&self) -> io::Result<Vec<(Recognised, Passage)>> {
         let mut seen = Vec::new();
         let mut buffer = [0; HEADERS_BYTES];
 
@@ -67,11 +73,11 @@ impl Tap {
                 Err(Errno::EAGAIN) => break,
                 received => received?,
             };
-            seen.extend(recognise(&buffer[..length]).zip(link).map(|(what, link)| Seen {
-                what,
+            let passage = link.map(|link| Passage {
                 interface: link.ifindex(),
                 is_outgoing: link.pkttype() == PACKET_OUTGOING,
-            }));
+            });
+            seen.extend(recognise(&buffer[..length]).zip(passage));
         }
         Ok(seen)
     }

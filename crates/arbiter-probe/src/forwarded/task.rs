@@ -8,6 +8,7 @@ use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -15,6 +16,9 @@ use tokio::time::sleep;
 
 /// A gateway's kernel. No method waits.
 pub trait Wire: Send {
+    /// Takes the address of the interface at which the routes point, if EC2 has shown it.
+    fn use_uplink(&mut self, address: Option<Ipv4Addr>);
+
     /// Injects the packets into the uplink.
     ///
     /// # Errors
@@ -65,6 +69,7 @@ impl ForwardedTask {
             let is_reported = reported.is_ok();
             if let Ok(others) = reported {
                 is_in_touch = others.is_in_touch;
+                self.wire.use_uplink(others.uplink_address);
                 self.sender.compare(others.losing_sources, self.clock.now());
             }
 

@@ -22,6 +22,9 @@ use std::collections::BTreeSet;
 /// An MTU black hole drops packets that are longer than this. Small probes and keepalives pass.
 const BLACK_HOLE_BYTES: u16 = 900;
 
+/// The MTU of a narrow hop.
+const NARROW_BYTES: u16 = 1_300;
+
 /// Several firewalls take a longer ping for an attack.
 const LARGE_PING_BYTES: u32 = 1_024;
 
@@ -58,6 +61,8 @@ pub(super) enum FaultName {
     IpForwardOff,
     /// One tunnel loses long packets
     MtuBlackHole,
+    /// An on-premises router drops the long packets that may not be fragmented, and tells nobody
+    NarrowHop,
     /// A gateway's forward chain drops everything, as after the installation of Docker
     DropsAll,
     /// It drops the packets from private-1
@@ -118,6 +123,7 @@ impl FaultName {
             Self::DropsSyns => "tcp flags & (syn | ack) == syn".to_owned(),
             Self::RouterDropsSyns => format!("ip saddr {subnet} {}", Self::DropsSyns.dropped()),
             Self::DropsLarge => format!("ip length > {BLACK_HOLE_BYTES}"),
+            Self::NarrowHop => format!("ip length > {NARROW_BYTES} ip frag-off & 0x4000 != 0"),
             Self::DropsPort => format!("tcp dport {USERS_PORT}"),
             Self::DropsWitness => format!("ip saddr {}", Host::Witness.address()),
             _ => String::new(),
@@ -229,7 +235,9 @@ impl Lab {
             | FaultName::DropsLarge
             | FaultName::DropsPort
             | FaultName::DropsWitness => inner.drop_at(side.gateway, "drops", &Rules::forwarded(name)).await,
-            FaultName::RouterDropsSyns => inner.drop_at(side.router, "drops", &Rules::forwarded(name)).await,
+            FaultName::RouterDropsSyns | FaultName::NarrowHop => {
+                inner.drop_at(side.router, "drops", &Rules::forwarded(name)).await
+            }
             FaultName::LargePingsDropped => {
                 let rules =
                     Rules::arriving(&format!("icmp type echo-request ip length > {LARGE_PING_BYTES}"));

@@ -112,7 +112,9 @@ impl Kernel<'_> {
 
     /// Between a gateway that masquerades and the site, a connection has the gateway's address.
     fn translated(&self, world: &World, site: usize, pair: Pair, step: Step) -> Pair {
-        if world.sites[site].sees_only_gateways && matches!(step, Step::Forwarded | Step::Returned) {
+        let masquerades =
+            world.sites[site].sees_only_gateways && !world.has_fault(self.gateway, &Dropped::Unmasqueraded);
+        if masquerades && matches!(step, Step::Forwarded | Step::Returned) {
             return Pair { client: gateway_address(GATEWAYS[self.gateway].0).into(), ..pair };
         }
         pair

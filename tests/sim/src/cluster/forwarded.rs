@@ -56,7 +56,8 @@ impl Kernel {
     fn reply(&mut self, world: &World, key: &ProbeKey, exchange: Exchange<'_>) -> Option<Reply> {
         let (truth, target) = (&self.sim.truth, key.target);
         let is_dead = target.octets()[3] == PROBED_HOST && truth.route_target_is_dead();
-        if is_dead || !truth.answers_through(GATEWAYS[self.gateway], target) {
+        let is_lost = world.loses_forwarded(self.gateway, exchange);
+        if is_dead || is_lost || !truth.answers_through(GATEWAYS[self.gateway], target) {
             return None;
         }
         if !self.sim.filters.answer(key.source, target, exchange, self.sim.trace.now_ms()) {
@@ -118,6 +119,9 @@ impl Kernel {
 }
 
 impl Wire for Kernel {
+    /// The simulated gateways have one interface.
+    fn use_uplink(&mut self, _: Option<Ipv4Addr>) {}
+
     fn send(&mut self, policy: &Policy, due: Due, key: &ProbeKey) -> Result<(), String> {
         let mut routes = policy.routes.iter();
         let route =

@@ -110,6 +110,7 @@ fn reaches(sim: &Sim, node: NodeId, other: NodeId) -> bool {
 fn passes(sim: &Sim, gateway: NodeId, probe: &Probe, random: &mut Random) -> bool {
     let Some(site) = site_at(probe.target) else { return false };
     let enters = sim.truth.gateway_for_packets(gateway).forwards
+        && sim.link != Some(LinkSetup::Firewalled)
         && sim.link != number_of(gateway).map(LinkSetup::EndsAt);
     let loses_permille = sim.truth.flaw(gateway, site).loses_permille;
     let is_answered = |_| {

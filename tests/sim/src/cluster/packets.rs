@@ -139,6 +139,8 @@ pub enum LinkSetup {
     Masquerading,
     /// This gateway has no route from the link into its tunnels.
     EndsAt(usize),
+    /// Each forwards only between its uplink and its tunnels. The gateways themselves still answer over the link.
+    Firewalled,
 }
 
 /// Where a packet is lost.
@@ -204,8 +206,15 @@ impl World {
 
     /// Whether a partial fault breaks an exchange that takes this gateway's tunnel in both directions.
     pub fn drops(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
-        self.dropped_at(gateway)
-            .any(|dropped| dropped.includes_request(exchange) || dropped.includes_reply(exchange))
+        self.loses_forwarded(gateway, exchange)
+            || self
+                .dropped_at(gateway)
+                .any(|dropped| dropped.includes_request(exchange) || dropped.includes_reply(exchange))
+    }
+
+    /// Whether a partial fault loses a request after this gateway has sent it into its tunnel.
+    pub fn loses_forwarded(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
+        self.dropped_at(gateway).any(|dropped| dropped.includes_forwarded(exchange))
     }
 
     pub fn forwards_request(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
@@ -225,10 +234,10 @@ impl World {
         self.dropped_at(gateway).any(|dropped| dropped == drops)
     }
 
-    /// Whether the reply is lost before it enters this gateway's tunnel.
+    /// Whether the reply is lost before it leaves this gateway's tunnel.
     pub fn lacks_return_route(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
         self.dropped_at(gateway).any(|dropped| {
-            matches!(dropped, Dropped::ReturnTraffic { .. } | Dropped::SynsAtRouter)
+            matches!(dropped, Dropped::ReturnTraffic { .. } | Dropped::SynsAtRouter | Dropped::LargeInTunnel)
                 && dropped.includes_reply(exchange)
         })
     }
@@ -247,7 +256,7 @@ impl World {
         {
             return Err(Lost::Gateway);
         }
-        if !self.tunnel_works(there, site) {
+        if !self.tunnel_works(there, site) || self.loses_forwarded(there, exchange) {
             return Err(Lost::Tunnel);
         }
 
@@ -295,7 +304,8 @@ impl World {
         }
 
         let exit = self.exit(gateway, site);
-        let is_unfit = [LinkSetup::Masquerading, LinkSetup::EndsAt(exit)].contains(&self.link);
+        let is_unfit =
+            [LinkSetup::Masquerading, LinkSetup::Firewalled, LinkSetup::EndsAt(exit)].contains(&self.link);
         let is_cut = self.cut_links.contains(&(gateway, exit));
         if exit != gateway && (is_cut || is_unfit || !self.forwards(exit)) {
             return Err(Lost::Detour);
@@ -452,6 +462,10 @@ mod tests {
             (0, Dropped::NewConnections, Ok(()), true),
             (1, Dropped::LargePackets, Ok(()), false),
             (0, Dropped::LargePackets, Ok(()), false),
+            (1, Dropped::LargeInTunnel, Ok(()), false),
+            (0, Dropped::LargeInTunnel, Ok(()), false),
+            (1, Dropped::Unmasqueraded, Err(Lost::Tunnel), false),
+            (0, Dropped::Unmasqueraded, Ok(()), true),
             (1, Dropped::ReturnTraffic { table: table(), site }, Ok(()), true),
             (0, Dropped::ReturnTraffic { table: table(), site }, Err(Lost::WayBack), false),
             (0, Dropped::ReturnTraffic { table: table(), site: 0 }, Ok(()), true),

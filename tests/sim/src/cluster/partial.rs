@@ -42,6 +42,10 @@ pub enum Dropped {
     },
     /// The router lets no SYN or SYN-ACK into the tunnel.
     SynsAtRouter,
+    /// A hop between the ends of the tunnel is too narrow, and its ICMP is filtered.
+    LargeInTunnel,
+    /// The gateway has lost its NAT rule, and the site knows no other address of the VPC.
+    Unmasqueraded,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,16 +64,26 @@ impl Dropped {
             | Self::InboundReplies
             | Self::ServiceReplies
             | Self::ReturnTraffic { .. }
-            | Self::SynsAtRouter => false,
+            | Self::SynsAtRouter
+            | Self::LargeInTunnel
+            | Self::Unmasqueraded => false,
         }
+    }
+
+    /// Whether a packet that the gateway has forwarded gets no reply.
+    pub fn includes_forwarded(&self, exchange: Exchange<'_>) -> bool {
+        *self == Self::Unmasqueraded || *self == Self::LargeInTunnel && exchange.packet == Packet::FullSize
     }
 
     pub fn includes_reply(&self, exchange: Exchange<'_>) -> bool {
         match self {
             Self::Subnet { .. } | Self::LargePackets => self.includes_request(exchange),
-            Self::NewConnections | Self::InboundConnections | Self::InboundReplies | Self::ServiceReplies => {
-                false
-            }
+            Self::LargeInTunnel => self.includes_forwarded(exchange),
+            Self::NewConnections
+            | Self::InboundConnections
+            | Self::InboundReplies
+            | Self::ServiceReplies
+            | Self::Unmasqueraded => false,
             Self::SynsAtRouter => exchange.packet == Packet::Syn,
             Self::ReturnTraffic { table, site } => table == exchange.table && *site == exchange.site,
         }

@@ -1,10 +1,17 @@
 //! `[forwarded_probes]`.
 
 use super::super::{Bgp, ForwardedProbes, Policy};
-use super::findings::Findings;
+use super::findings::{Findings, Level};
+use crate::destination::Destination;
+use crate::forwarded::{PER_PATH_MAX, Targets, Uncovered};
+use crate::words::name_list;
+use std::net::Ipv4Addr;
 
 /// AWS has no smaller subnet. In a smaller network, the fourth address may be that of a host.
 const PREFIX_LEN_MAX: u8 = 28;
+
+/// So many routes are named; the rest is counted.
+const NAMED: usize = 3;
 
 pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     let Some(settings) = &policy.forwarded_probes else { return };
@@ -15,6 +22,9 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
 
     hosts(policy, settings, findings);
     subnets(policy, findings);
+    if findings.problems.iter().all(|problem| problem.level != Level::Error) {
+        left_out(policy, findings);
+    }
 }
 
 fn hosts(policy: &Policy, settings: &ForwardedProbes, findings: &mut Findings) {
@@ -29,7 +39,14 @@ fn hosts(policy: &Policy, settings: &ForwardedProbes, findings: &mut Findings) {
 
     let destinations = policy.destinations();
     for (i, host) in settings.hosts.iter().enumerate() {
-        if !destinations.iter().any(|destination| destination.contains((*host).into())) {
+        if !can_be_host(policy, *host) {
+            let message = format!("`{host}` is a broadcast address, or no address of a host");
+            findings.error_if_new(
+                format!("forwarded_probes.hosts[{i}]"),
+                message,
+                "write a host that answers pings",
+            );
+        } else if !destinations.iter().any(|destination| destination.contains((*host).into())) {
             let message = format!("no route leads to `{host}`, so it is not probed");
             findings.warning(
                 format!("forwarded_probes.hosts[{i}]"),
@@ -37,6 +54,33 @@ fn hosts(policy: &Policy, settings: &ForwardedProbes, findings: &mut Findings) {
                 "write a host in the destination of a route",
             );
         }
+    }
+}
+
+fn can_be_host(policy: &Policy, host: Ipv4Addr) -> bool {
+    // Both addresses of a /31 are hosts (RFC 3021).
+    let mut networks = policy
+        .destinations()
+        .iter()
+        .filter_map(Destination::ipv4)
+        .filter(|network| network.prefix_len() < 31);
+    !host.is_multicast() && !networks.any(|network| host == network.network() || host == network.broadcast())
+}
+
+fn left_out(policy: &Policy, findings: &mut Findings) {
+    let uncovered = Targets::of(policy).uncovered;
+    let too_many = uncovered.iter().filter(|(_, why)| **why == Uncovered::TooMany);
+    let routes: Vec<&str> = too_many.map(|(route, _)| route.as_str()).collect();
+
+    if !routes.is_empty() {
+        let routes = name_list(routes.into_iter(), NAMED);
+        findings.warning(
+            "forwarded_probes",
+            format!(
+                "no probe measures {routes}: a path has at most {PER_PATH_MAX} pairs of subnet and target"
+            ),
+            "write one network for several subnets that are next to each other, or name fewer hosts",
+        );
     }
 }
 

@@ -27,6 +27,7 @@ mod references;
 mod route_probes;
 mod selections;
 mod site;
+mod subnets;
 mod topology;
 
 pub use findings::{Level, Problem};
@@ -74,6 +75,7 @@ impl Policy {
             bfd::check(policy, &mut findings);
             bgp::check(policy, &mut findings);
             forwarded::check(policy, &mut findings);
+            subnets::check(policy, &mut findings);
             numbers::check(policy, &mut findings);
             receivers::check(policy, &mut findings);
             addresses::check(policy, &mut findings);

@@ -87,6 +87,54 @@ fn reports_are_relayed_by_a_third_node() {
     assert!(age <= 210, "{age}");
 }
 
+/// Nine nodes in three zones. Returns the number of relayed reports in the last round, and the age of node 2 at node 1 after each since the cut.
+fn exchange_among_nine(is_cut: impl Fn(u64, u64) -> bool) -> (usize, Vec<u64>) {
+    const CUT_AT_ROUND: u64 = 5;
+    let zones: BTreeMap<NodeId, String> =
+        (1..=9).map(|node| (NodeId(node), format!("zone-{}", node % 3))).collect();
+    let mut tables: Vec<ReportTable> = zones.keys().map(|node| report_table(*node, 0)).collect();
+    tables.iter_mut().for_each(|table| table.set_zones(zones.clone()));
+
+    let (mut relayed, mut ages) = (0, Vec::new());
+    for round in 0..20 {
+        relayed = 0;
+        for from in 1..=9 {
+            tables[from - 1].compose(Report::default(), MonoMs(round * 100));
+            for to in (1..=9).filter(|to| *to != from) {
+                let (one, other) = (from.min(to) as u64, from.max(to) as u64);
+                if round < CUT_AT_ROUND || !is_cut(one, other) {
+                    let batch = tables[from - 1].batch_for(NodeId(to as u64));
+                    relayed += batch.relayed.len();
+                    tables[to - 1].accept(batch);
+                }
+            }
+        }
+        ages.extend(tables[0].age_ms(B, MonoMs(round * 100)).filter(|_| round >= CUT_AT_ROUND));
+    }
+    (relayed, ages)
+}
+
+#[test]
+fn nine_nodes_at_rest_relay_each_report_three_times() {
+    proves("report.relay");
+    assert_eq!(exchange_among_nine(|_, _| false).0, 9 * 8 * 3);
+}
+
+#[test]
+fn a_cut_between_two_zones_of_nine_nodes_makes_no_report_stale() {
+    let (_, ages) = exchange_among_nine(|one, other| one % 3 + other % 3 == 3);
+    assert!(ages.len() == 15 && ages.iter().all(|age| *age <= 200), "{ages:?}");
+}
+
+#[test]
+fn any_of_nine_nodes_takes_over_the_relaying() {
+    proves("report.relay");
+    for bridge in 3..=9 {
+        let (_, ages) = exchange_among_nine(|one, other| one == 1 && other != bridge);
+        assert!(ages[8..].iter().all(|age| *age <= 200), "through {bridge}: {ages:?}");
+    }
+}
+
 #[test]
 fn a_relayed_report_of_the_run_before_does_not_replace_the_new_one() {
     proves("report.relay");

@@ -36,6 +36,8 @@ pub enum Defect {
     DropsSubnet,
     DropsSyns,
     DropsLargePackets,
+    NarrowHop,
+    MasqueradeLost,
     NoReturnRoute,
     RouterDropsSyns,
     RouterLanDown,
@@ -82,10 +84,19 @@ pub struct Event {
     pub has_slow_routers: bool,
     /// The users connect at the start, and then again only when the trial of the operator's move is over.
     pub has_late_users: bool,
+    /// The gateways have always forwarded only between uplink and tunnel, as with ufw or Docker.
+    pub has_closed_link: bool,
 }
 
-const NOTHING: Event =
-    Event { name: "", always: None, spans: &[], order: None, has_slow_routers: false, has_late_users: false };
+const NOTHING: Event = Event {
+    name: "",
+    always: None,
+    spans: &[],
+    order: None,
+    has_slow_routers: false,
+    has_late_users: false,
+    has_closed_link: false,
+};
 
 const fn lasting(trouble: Trouble, for_ms: u64) -> Span {
     Span { trouble, from_ms: 0, for_ms }
@@ -129,6 +140,8 @@ pub static EVENTS: &[Event] = &[
     fault("drops-subnet", &[at_home(Defect::DropsSubnet, USUAL_MS)]),
     fault("drops-syns", &[at_home(Defect::DropsSyns, USUAL_MS)]),
     fault("drops-large-packets", &[at_home(Defect::DropsLargePackets, USUAL_MS)]),
+    fault("narrow-hop", &[at_home(Defect::NarrowHop, USUAL_MS)]),
+    fault("masquerade-lost", &[at_home(Defect::MasqueradeLost, USUAL_MS)]),
     fault("no-return-route", &[at_home(Defect::NoReturnRoute, USUAL_MS)]),
     fault("router-lan-down", &[at_home(Defect::RouterLanDown, USUAL_MS)]),
     fault("bird-stopped", &[at_home(Defect::BirdStopped, USUAL_MS)]),
@@ -169,6 +182,7 @@ pub static EVENTS: &[Event] = &[
     Event { name: "reboot", order: Some(Order::Reboot), ..NOTHING },
     drain("drain-after-port-closes", &[around_order(Trouble::Filter(Filter::ClosesPort))]),
     Event { always: Some(Trouble::Filter(Filter::RoutersClosePort)), ..drain("drain-with-closed-port", &[]) },
+    Event { has_closed_link: true, ..drain("drain-with-closed-link", &[]) },
     drain("drain-onto-link-cut", &[at_standby(Defect::LinkCut)]),
     drain("drain-onto-link-loses", &[at_standby(Defect::LinkLoses(20))]),
     drain("drain-onto-forwarding-off", &[at_standby(Defect::ForwardingOff)]),
@@ -202,6 +216,7 @@ impl Event {
     pub fn can_occur(&self, installation: Installation, site: SiteKind) -> bool {
         let meets_something = |trouble| match trouble {
             Trouble::Gateway(_, Defect::BirdStopped) => site == SiteKind::Bgp,
+            Trouble::Gateway(_, Defect::MasqueradeLost) => site == SiteKind::Masquerade,
             Trouble::ProbedHostDown => installation.has_host(),
             Trouble::Filter(Filter::DropsLargePings | Filter::RoutersClosePort) => {
                 installation != Installation::Example
@@ -216,6 +231,8 @@ impl Event {
             SiteKind::Follower | SiteKind::TwoSites => {
                 OF_ANY_LINE.contains(&self.name) || OF_ANY_GATEWAY.contains(&self.name)
             }
+            // These make no detours.
+            SiteKind::Masquerade | SiteKind::Address if self.has_closed_link => false,
             _ => !self.has_slow_routers || site == SiteKind::Pings,
         };
         is_played && self.troubles().all(meets_something)

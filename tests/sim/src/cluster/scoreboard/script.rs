@@ -93,6 +93,8 @@ pub fn switch_defect(sim: &Sim, gateway: usize, defect: Defect, is_on: bool) {
         Defect::DropsSubnet => set_partial(Dropped::Subnet { table }),
         Defect::DropsSyns => set_partial(Dropped::NewConnections),
         Defect::DropsLargePackets => set_partial(Dropped::LargePackets),
+        Defect::NarrowHop => set_partial(Dropped::LargeInTunnel),
+        Defect::MasqueradeLost => set_partial(Dropped::Unmasqueraded),
         Defect::NoReturnRoute => set_partial(Dropped::ReturnTraffic { table, site: 0 }),
         Defect::RouterDropsSyns => set_partial(Dropped::SynsAtRouter),
         Defect::RouterLanDown => truth.set_has_lan(node, 0, !is_on),

@@ -90,8 +90,11 @@ impl Setup {
     }
 
     pub fn with_cluster(&self) -> Surroundings {
-        let link =
-            if self.cell.site == SiteKind::Masquerade { LinkSetup::Masquerading } else { LinkSetup::Sound };
+        let link = match self.cell.site {
+            SiteKind::Masquerade => LinkSetup::Masquerading,
+            _ if self.cell.event.has_closed_link => LinkSetup::Firewalled,
+            _ => LinkSetup::Sound,
+        };
         let counters = match self.cell.users {
             Users::Idle => Counters::steady(0, false),
             Users::Connecting => Counters::steady(PACKETS, true),

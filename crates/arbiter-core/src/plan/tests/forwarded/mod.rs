@@ -2,6 +2,7 @@
 
 mod address;
 mod baseline;
+mod default_routes;
 mod network;
 mod no_host;
 mod silent_node;

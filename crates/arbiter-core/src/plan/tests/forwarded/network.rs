@@ -18,6 +18,8 @@ use std::net::Ipv4Addr;
 
 pub(super) const HOST: Ipv4Addr = Ipv4Addr::new(10, 10, 3, 10);
 
+const INTERNET_HOST: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 1);
+
 /// Longer than a standby needs to learn its replies.
 pub(super) const STEADY_MS: u64 = 60_000;
 
@@ -86,6 +88,18 @@ impl Network {
         let mut policy = probed(|policy| policy.routes[1] = a_route(2, &[1, 2]));
         share_address(&mut policy);
         Self::of(&policy)
+    }
+
+    /// All routes are default routes.
+    pub fn of_nat_instances() -> Self {
+        let mut policy = probed(|_| ());
+        policy.routes.iter_mut().for_each(|route| route.set_destination("0.0.0.0/0"));
+        policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![INTERNET_HOST] });
+
+        let mut network = Self::of(&policy);
+        network.sees_only_gateways = true;
+        assert_eq!(network.run(STEADY_MS, |_| false), []);
+        network
     }
 
     fn of(policy: &Policy) -> Self {
@@ -179,7 +193,7 @@ impl Network {
         let now = self.now;
         let key = &self.sender(from).keys()[number];
         let route = u64::from(key.source.octets()[2]);
-        let is_for_host = key.target == HOST;
+        let is_for_host = [HOST, INTERNET_HOST].contains(&key.target);
         let used = if self.cluster.path_of(route) == tunnel(1) { 1 } else { 2 };
         let back =
             if is_for_host && !self.sees_only_gateways { self.preferred.unwrap_or(used) } else { from };
