@@ -180,11 +180,11 @@ pub struct InitOptions {
     /// Give the gateways no link for detours.
     #[arg(long)]
     pub no_detour: bool,
-    /// Hosts at the site that answer pings from the VPC, two if possible.
+    /// Hosts at the site that answer pings from the VPC: one in each network, or two if possible.
     #[arg(long = "site-host", value_name = "ADDRESS", num_args = 1..)]
     pub site_hosts: Vec<std::net::Ipv4Addr>,
-    /// Go without such a host. Forwarded probes then end at the site's routers, and traffic is unmeasured.
-    #[arg(long, conflicts_with = "site_hosts")]
+    /// Accept networks without such a host. Their forwarded probes end at the site's routers, and their traffic is unmeasured.
+    #[arg(long)]
     pub no_site_host: bool,
     /// Send no forwarded probes. Policy-based tunnels can't carry them.
     #[arg(long, conflicts_with = "site_hosts")]

@@ -33,7 +33,7 @@ use arbiter_ec2::{Ec2, Settings};
 use found::{Found, Witness};
 use scripts::Script;
 use std::io::Write;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use wanted::{Wanted, WantedWitness};
 
@@ -55,7 +55,7 @@ pub struct Request {
     pub bgp: Option<AsNumbers>,
     /// The hosts for forwarded probes. `None` if none are to be sent.
     pub site_hosts: Option<Vec<Ipv4Addr>>,
-    /// The user has declined to name such a host.
+    /// The user has declined to name such a host in each destination.
     pub has_no_site_host: bool,
     /// The new file.
     pub out: Option<PathBuf>,
@@ -137,8 +137,14 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
     }
 
     let has_hosts = request.site_hosts.as_ref().is_some_and(|hosts| !hosts.is_empty());
-    ensure!(!found.is_nat || !has_hosts, "forwarded probes need a tunnel to a site: leave out `--site-host`");
-    found.site_hosts = request.site_hosts.clone().filter(|_| !found.is_nat);
+    ensure!(
+        !found.is_nat || !has_hosts,
+        "NAT instances probe their `--internet-host`: leave out `--site-host`"
+    );
+    found.site_hosts = match found.is_nat {
+        true => request.site_hosts.as_ref().and_then(|_| ipv4_hosts(&found.internet_hosts)),
+        false => request.site_hosts.clone(),
+    };
 
     if found.bgp.is_some() || found.site_hosts.is_some() {
         match ec2.subnets_in(&vpc).await {
@@ -151,7 +157,7 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
             )),
         }
     }
-    if found.site_hosts.is_some() && !has_hosts {
+    if found.site_hosts.as_ref().is_some_and(Vec::is_empty) {
         found.assumed.push(
             "forwarded probes end at the site's routers. Name a host behind them with `--site-host`"
                 .to_owned(),
@@ -172,6 +178,15 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
         }));
     }
     Ok(found)
+}
+
+/// `None` if there is none: forwarded probes take no IPv6.
+fn ipv4_hosts(hosts: &[IpAddr]) -> Option<Vec<Ipv4Addr>> {
+    let ipv4 = hosts.iter().filter_map(|host| match host {
+        IpAddr::V4(host) => Some(*host),
+        IpAddr::V6(_) => None,
+    });
+    Some(ipv4.collect()).filter(|hosts: &Vec<_>| !hosts.is_empty())
 }
 
 /// The error, with what to do.

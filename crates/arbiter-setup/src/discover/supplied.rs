@@ -3,11 +3,17 @@
 use super::found::Found;
 use super::gateways::list;
 use anyhow::{Context, bail, ensure};
+use arbiter_core::destination::Destination;
+use arbiter_core::words::name_list;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::str::FromStr;
 
 /// With fewer, the failure of one host would look like that of the NAT instance.
 pub(super) const INTERNET_HOSTS_MIN: usize = 2;
+
+/// So many networks are named; the rest is counted.
+const NAMED: usize = 8;
 
 /// What the user has given. It counts before what a script says.
 #[derive(Debug, Clone, Default)]
@@ -126,11 +132,16 @@ pub(super) fn require_all(found: &Found, has_no_site_host: bool, command: &str) 
         meanings += "\nNAME is the tunnel's connection, as `swanctl --list-conns` shows it on a gateway.";
     }
 
-    if found.site_hosts.as_ref().is_some_and(Vec::is_empty) && !has_no_site_host {
-        options += " --site-host HOST HOST";
-        meanings += "\nHOST is the address of a host behind the site's routers that answers pings from the VPC. One is enough, and with two, \
-                     one may reboot. If you have none, give `--no-site-host`: traffic is then unmeasured, and a failover can leave its replies \
-                     behind. With policy-based tunnels, give `--no-forwarded-probes`.";
+    let hostless = if has_no_site_host { Vec::new() } else { destinations_without_host(found) };
+    if !hostless.is_empty() {
+        options += " --site-host";
+        options += &" HOST".repeat(hostless.len().clamp(2, NAMED));
+        meanings += &format!(
+            "\nHOST is the address of a host behind the site's routers that answers pings from the VPC. Each network needs one, because it \
+             can fail alone: {}. With two, one may reboot. If you have none, add `--no-site-host`: that traffic is then unmeasured, and a \
+             failover can leave its replies behind. With policy-based tunnels, give `--no-forwarded-probes`.",
+            name_list(hostless.iter().map(String::as_str), NAMED)
+        );
     }
 
     ensure!(
@@ -138,4 +149,15 @@ pub(super) fn require_all(found: &Found, has_no_site_host: bool, command: &str) 
         "EC2 does not know all that the cluster needs, so nothing was written. Run:\n\n  {command}{options}\n{meanings}"
     );
     Ok(())
+}
+
+/// The IPv4 destinations in which forwarded probes would reach no host.
+fn destinations_without_host(found: &Found) -> Vec<String> {
+    let Some(hosts) = found.site_hosts.as_ref().filter(|_| !found.is_nat) else { return Vec::new() };
+    let destinations: BTreeSet<_> = found.routes.iter().flat_map(|route| &route.destinations).collect();
+
+    let lacks_host = |network: &&Destination| {
+        network.ipv4().is_some_and(|network| !hosts.iter().any(|host| network.contains(host)))
+    };
+    destinations.into_iter().filter(lacks_host).map(ToString::to_string).collect()
 }

@@ -1,6 +1,7 @@
 //! `arbiterd discover` reads the lab's EC2, and `arbiterd check` accepts the file that it writes.
 
 use crate::cluster::arbiterd;
+use arbiter_core::forwarded::Targets;
 use arbiter_core::policy::Policy;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::iam::{IamPolicy, Role, Roles};
@@ -187,6 +188,25 @@ async fn init_goes_without_a_host_at_the_site_only_if_told_so() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn init_asks_for_a_host_in_each_network() {
+    let ec2 = ec2_with(EndpointSettings::default()).await;
+    let second = Destination::parse("10.20.0.0/16").unwrap();
+    let to_gateway = Some(Target::Interface(INTERFACE_1.to_owned()));
+    ec2.world().edit(|world, act| world.set_route(act, TABLE_1, &second, to_gateway)).unwrap();
+    let begun = "arbiterd init --far-end 169.254.100.1 169.254.200.1 --site-host 10.10.3.10";
+
+    let (code, errors, policy) = init(&ec2, begun).await;
+    assert_eq!((code, policy), (Some(1), None), "{errors}");
+    assert!(errors.contains("can fail alone: 10.20.0.0/16."), "{errors}");
+
+    for (option, hosts) in [("--site-host 10.20.3.10", 2), ("--no-site-host", 1)] {
+        let (code, errors, policy) = init(&ec2, &format!("{begun} {option}")).await;
+        assert_eq!(code, Some(0), "{option}: {errors}");
+        assert_eq!(policy.unwrap().forwarded_probes.unwrap().hosts.len(), hosts, "{option}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn init_takes_nat_instances_which_never_fail_back_unasked() {
     let folder = tempfile::tempdir().unwrap();
     let ec2 = ec2(folder.path()).await;
@@ -207,5 +227,6 @@ async fn init_takes_nat_instances_which_never_fail_back_unasked() {
     let policy = policy.unwrap();
     assert_eq!(targets_of(&policy, "internet-2"), ["192.0.2.1", "198.51.100.1"]);
     assert!(policy.routes.iter().all(|route| route.destination() == "0.0.0.0/0"));
+    assert_eq!(Targets::of(&policy).uncovered, [].into(), "forwarded probes cover each route");
     assert!(policy.manual_failback, "each move resets connections");
 }
