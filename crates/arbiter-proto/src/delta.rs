@@ -2,16 +2,19 @@
 //!
 //! At rest, two messages differ only in some counters, times and ages, each by a little. That takes two or three bytes for each number. A
 //! general compressor needs as many only to name the unchanged bytes between two numbers. This code knows no field, so messages can get new
-//! ones. A message in which a field has come or gone is sent whole.
+//! ones. If a field has come or gone, a general compressor does take over, with the message before as its dictionary.
 
 use crate::v1::Delta;
+use lz4_flex::block::{
+    compress_prepend_size_with_dict, decompress_size_prepended_with_dict, uncompressed_size,
+};
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint, encoded_len_varint};
 use tonic::metadata::MetadataValue;
 use tonic::{Response, Status};
 
 /// The metadata by which a reply says that its sender accepts the same messages as deltas.
-pub const OFFER: &str = "arbiter-deltas";
+pub const OFFER: &str = "arbiter-deltas-2";
 
 /// The paths of the calls that carry deltas.
 pub const CALLS: [&str; 2] = ["/arbiter.v1.RaftPeer/Heartbeats", "/arbiter.v1.ReportDeltas/Exchange"];
@@ -43,6 +46,9 @@ impl From<BadDelta> for Status {
     }
 }
 
+/// A difference of less than this part of its message is not worth a comparison with the compressor.
+const SHORT_PART: usize = 4;
+
 /// The sending end of one stream. Each delta must be sent, in order.
 #[derive(Debug, Default)]
 pub struct DeltaWriter {
@@ -55,8 +61,15 @@ impl DeltaWriter {
     }
 
     pub fn write_bytes(&mut self, message: Vec<u8>) -> Delta {
-        let shorter = difference(&self.last, &message).filter(|delta| delta.encoded_len() < message.len());
+        let of_numbers = difference(&self.last, &message);
+        let is_short =
+            of_numbers.as_ref().is_some_and(|delta| delta.encoded_len() < message.len() / SHORT_PART);
+        let packed = (!is_short).then(|| compress_prepend_size_with_dict(&message, &self.last));
         self.last = message;
+
+        let packed = packed.map(|packed| Delta { packed: Some(packed), ..Delta::default() });
+        let shortest = of_numbers.into_iter().chain(packed).min_by_key(Delta::encoded_len);
+        let shorter = shortest.filter(|delta| delta.encoded_len() < self.last.len());
         shorter.unwrap_or_else(|| Delta { whole: Some(self.last.clone()), ..Delta::default() })
     }
 }
@@ -87,15 +100,24 @@ impl DeltaReader {
     /// # Errors
     /// The delta does not fit, or its message is too long.
     pub fn read_bytes(&mut self, delta: Delta) -> Result<&[u8], BadDelta> {
-        let message = match delta.whole {
-            Some(whole) => whole,
-            None => apply(&self.last, &delta).ok_or(BadDelta::Misfit)?,
+        let message = match delta {
+            Delta { whole: Some(whole), .. } => whole,
+            Delta { packed: Some(packed), .. } => self.unpack(&packed)?,
+            _ => apply(&self.last, &delta).ok_or(BadDelta::Misfit)?,
         };
-        if message.len() > self.limit {
-            return Err(BadDelta::TooLong { bytes: message.len(), limit: self.limit });
-        }
+        self.check_length(message.len())?;
         self.last = message;
         Ok(&self.last)
+    }
+
+    fn unpack(&self, packed: &[u8]) -> Result<Vec<u8>, BadDelta> {
+        let (bytes, _) = uncompressed_size(packed).map_err(|_| BadDelta::Misfit)?;
+        self.check_length(bytes)?;
+        decompress_size_prepended_with_dict(packed, &self.last).map_err(|_| BadDelta::Misfit)
+    }
+
+    const fn check_length(&self, bytes: usize) -> Result<(), BadDelta> {
+        if bytes > self.limit { Err(BadDelta::TooLong { bytes, limit: self.limit }) } else { Ok(()) }
     }
 }
 
@@ -194,7 +216,7 @@ mod tests {
             let report = v1::Report { boot: u64::MAX, probes, ..Default::default() };
             let delta = writer.write(&report);
             assert_eq!(reader.read(delta.clone()), Ok(report));
-            delta.whole.is_none().then(|| delta.encoded_len())
+            (delta.whole.is_none() && delta.packed.is_none()).then(|| delta.encoded_len())
         };
         assert_eq!(bytes(100, None), None);
         assert_eq!(bytes(100, None), Some(0));
@@ -205,12 +227,35 @@ mod tests {
     }
 
     #[test]
+    fn a_new_field_does_not_cost_the_whole_message() {
+        let (mut writer, mut reader) = (DeltaWriter::default(), DeltaReader::new(10_000));
+        let echo = |node: u64| v1::Echo { node, boot: node.wrapping_mul(0x9e37_79b9_7f4a_7c15), stamp_ms: 1 };
+        let mut report = v1::Report { echoes: (1..200).map(echo).collect(), ..Default::default() };
+        assert_eq!(reader.read(writer.write(&report)).as_ref(), Ok(&report));
+
+        report.echoes.insert(100, echo(1_000));
+        let delta = writer.write(&report);
+        assert!(delta.encoded_len() < report.encoded_len() / 20, "{}", delta.encoded_len());
+        assert_eq!(reader.read(delta), Ok(report));
+    }
+
+    #[test]
+    fn a_packed_message_is_refused_by_its_length_before_it_is_unpacked() {
+        let read = |packed: &[u8]| {
+            DeltaReader::new(4).read::<v1::Echo>(Delta { packed: Some(packed.to_vec()), ..Delta::default() })
+        };
+        assert_eq!(read(&[0, 0, 0, 0x7f, 0]), Err(BadDelta::TooLong { bytes: 0x7f00_0000, limit: 4 }));
+        assert_eq!(read(&[4, 0, 0, 0, 0, 9, 0]), Err(BadDelta::Misfit));
+        assert_eq!(read(&[4]), Err(BadDelta::Misfit));
+    }
+
+    #[test]
     fn bad_deltas_are_refused() {
         let whole = |bytes: &[u8]| Delta { whole: Some(bytes.to_vec()), ..Delta::default() };
         let after = |old: &[u8], gaps: &[u32], steps: &[i64]| {
             let mut reader = DeltaReader::new(4);
             reader.read_bytes(whole(old))?;
-            reader.read::<v1::Echo>(Delta { gaps: gaps.to_vec(), steps: steps.to_vec(), whole: None })
+            reader.read::<v1::Echo>(Delta { gaps: gaps.to_vec(), steps: steps.to_vec(), ..Delta::default() })
         };
         assert_eq!(after(&[8, 1], &[1], &[2]).map(|echo| echo.node), Ok(3));
         assert_eq!(after(&[], &[0], &[1]), Err(BadDelta::Misfit));

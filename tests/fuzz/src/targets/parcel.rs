@@ -15,7 +15,8 @@ fn as_deltas(bytes: &[u8]) {
     assert_eq!(reader.read_bytes(writer.write_bytes(bytes.to_vec())), Ok(bytes));
     let change = |pair: &[u8]| (u32::from(pair[0] / 4), i64::from(pair[1].cast_signed()));
     let (gaps, steps) = bytes.rchunks_exact(2).take(3).map(change).unzip();
-    if let Ok(changed) = reader.read_bytes(v1::Delta { gaps, steps, whole: None }) {
+    let packed = bytes.last().is_some_and(|last| last % 4 == 0).then(|| bytes.to_vec());
+    if let Ok(changed) = reader.read_bytes(v1::Delta { gaps, steps, packed, whole: None }) {
         writer.write_bytes(changed.to_vec());
         assert_eq!(
             reader.read_bytes(writer.write_bytes(bytes.to_vec())),

@@ -3,6 +3,8 @@
 //! This lab has only the three nodes, the VPC's router, and the site's two routers. A plain link stands in for each tunnel, and each router
 //! also answers for the probed host. The nodes have TLS, forwarded probes and all defaults. Nobody asks them anything while they are measured.
 
+mod size;
+
 use super::cluster::{PORT, host_of};
 use super::links::{self, Machines};
 use super::machine::{Machine, Service};
@@ -13,6 +15,7 @@ use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES, SITE_NET, Si
 use super::{exec, injection};
 use crate::endpoint::{Endpoint, EndpointSettings};
 use crate::output::print_json;
+use crate::process::Process;
 use crate::process_facts::{Memory, Stopwatch};
 use crate::reference::{Node, topology_toml};
 use crate::signals::{INTERRUPTED, Signals};
@@ -21,6 +24,7 @@ use crate::{programs, status_port};
 use anyhow::Context;
 use clap::Args;
 use serde::{Deserialize, Serialize};
+use size::Size;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -36,7 +40,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 const CERTIFICATES: &str = r#"
 cd "$1"
 "$2" pki init --cluster rest
-for id in 1 2 3; do "$2" pki issue node/$id; done"#;
+for id in $(seq "$3"); do "$2" pki issue node/$id; done"#;
 
 /// The options of the measurement.
 #[derive(Debug, Clone, Args)]
@@ -44,6 +48,8 @@ pub(super) struct RestArgs {
     /// How long to measure
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
+    #[command(flatten)]
+    size: Size,
     /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
@@ -79,6 +85,8 @@ pub(super) async fn run(args: &RestArgs) -> anyhow::Result<ExitCode> {
             "net".to_owned(),
             "rest".to_owned(),
             format!("--seconds={}", args.seconds),
+            format!("--routes={}", args.size.routes),
+            format!("--nodes={}", args.size.nodes),
             format!("--bin-dir={}", bin_dir.display()),
             format!("--folder={}", sandbox::new_folder_of_own()?.display()),
         ];
@@ -98,9 +106,13 @@ pub(super) async fn run(args: &RestArgs) -> anyhow::Result<ExitCode> {
 async fn start_and_measure(folder: &Path, bin_dir: &Path, args: &RestArgs) -> anyhow::Result<CostAtRest> {
     links::settle_lab().await?;
     let listen = format!("{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}").parse()?;
-    let endpoint = Endpoint::start(EndpointSettings { listen, ..EndpointSettings::default() }).await?;
+    let endpoint =
+        Endpoint::start(EndpointSettings { listen, world: args.size.world(), ..EndpointSettings::default() })
+            .await?;
     let [there, arbiterctl] = [folder, &bin_dir.join("arbiterctl")].map(|path| path.display().to_string());
-    exec::run(&["sh", "-ec", CERTIFICATES, "certificates", &there, &arbiterctl], "").await?;
+    let nodes = args.size.nodes.to_string();
+    exec::run(&["sh", "-ec", CERTIFICATES, "certificates", &there, &arbiterctl, &nodes], "").await?;
+
     let mut machines = Machines::new();
     for host in [Host::Vpc, Host::Router1, Host::Router2].into_iter().chain(NODES.map(host_of)) {
         machines.insert(host, Machine::switch_on(host, &folder.join(host.name())).await?);
@@ -111,26 +123,48 @@ async fn start_and_measure(folder: &Path, bin_dir: &Path, args: &RestArgs) -> an
     for side in &SIDES {
         connect_site(&machines, side).await?;
     }
+    args.size.connect_routers(&machines).await?;
 
     let forwarded_probes = if args.without_forwarded_probes { "" } else { injection::SECTION };
+    let file_of = |number| cluster_toml(number) + &args.size.sections() + forwarded_probes;
     for node in NODES {
         let (host, home) = (host_of(node), folder.join(node.name()));
         let machine = machines.get_mut(&host).context("each node has a host")?;
         let config = home.join("cluster.toml");
-        std::fs::write(&config, cluster_toml(node) + forwarded_probes)?;
+        std::fs::write(&config, file_of(node.number()))?;
         injection::prepare(host, machine).await?;
         machine.start(Service::Arbiterd, &bin_dir.join("arbiterd"), |command| {
             programs::be_node(command, node, &home, &endpoint.url(), &config);
         })?;
         peers::start_without_calls(host, machine, &home)?;
     }
-    until_at_rest(&mut machines).await?;
+
+    let witness = machines.get(&Host::Witness).context("the witness has a host")?;
+    witness.nft(COUNTERS_OF_WITNESS).await?;
+    let mut further_nodes = Vec::new();
+    for (number, name) in args.size.further_nodes() {
+        let home = folder.join(&name);
+        let config = home.join("cluster.toml");
+        std::fs::create_dir(&home)?;
+        std::fs::write(&config, file_of(number))?;
+
+        let mut command = witness.command(&bin_dir.join("arbiterd"));
+        programs::be_site_node(&mut command, &name, &home, &config);
+        programs::use_endpoint(&mut command, &endpoint.url(), Node::Witness.access_key());
+        further_nodes.push(Process::start(&mut command, &home.join("arbiterd.log"))?);
+    }
+
+    until_at_rest(&mut machines, args.size).await?;
     if !args.without_forwarded_probes {
         timeout(START_LIMIT, until_replies(&vpc)).await.context("no forwarded probe has had a reply")??;
     }
 
     let cost = measure(&vpc, &machines, Duration::from_secs(args.seconds)).await?;
 
+    for mut node in further_nodes {
+        node.ensure_runs("a further node")?;
+        node.kill().await?;
+    }
     for mut machine in machines.into_values() {
         machine.check(false)?;
         machine.lose_power().await?;
@@ -156,11 +190,10 @@ async fn connect_site(machines: &Machines, side: &Side) -> anyhow::Result<()> {
 }
 
 /// The reference case of `cluster.example.toml`, with this node's certificate.
-fn cluster_toml(own: Node) -> String {
+fn cluster_toml(own: u64) -> String {
     let mut text = format!(
         "version = 1\ncluster.name = \"rest\"\n\n[tls]\nca = \"../pki/ca.crt\"\n\
-         certificate = \"../pki/node-{0}.crt\"\nkey = \"../pki/node-{0}.key\"\n",
-        own.number()
+         certificate = \"../pki/node-{own}.crt\"\nkey = \"../pki/node-{own}.key\"\n"
     );
     for node in NODES {
         let (id, zone, address) = (node.number(), node.zone(), host_of(node).address());
@@ -172,9 +205,9 @@ fn cluster_toml(own: Node) -> String {
     text + &topology_toml() + &example_sections(&["[[probe]]"])
 }
 
-async fn until_at_rest(machines: &mut Machines) -> anyhow::Result<()> {
+async fn until_at_rest(machines: &mut Machines, size: Size) -> anyhow::Result<()> {
     let deadline = Instant::now() + START_LIMIT;
-    while let Err(error) = timeout(START_LIMIT, check_at_rest(machines)).await? {
+    while let Err(error) = timeout(START_LIMIT, check_at_rest(machines, size)).await? {
         anyhow::ensure!(Instant::now() < deadline, "not at rest after {START_LIMIT:?}: {error:#}");
         machines.values_mut().try_for_each(|machine| machine.check(false))?;
         sleep(LOOK_EVERY).await;
@@ -189,10 +222,11 @@ async fn until_replies(vpc: &Machine) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn check_at_rest(machines: &Machines) -> anyhow::Result<()> {
+async fn check_at_rest(machines: &Machines, size: Size) -> anyhow::Result<()> {
     let address = format!("{}:{STATUS_PORT}", Host::Witness.address()).parse()?;
     let (_, metrics) = status_port::get(address, "/metrics").await?;
-    for wanted in ["arbiter_leader 1", "arbiter_voters_heard 3", "arbiter_routes_right 2"] {
+    for (metric, value) in [("leader", 1), ("voters_heard", size.nodes), ("routes_right", size.routes)] {
+        let wanted = format!("arbiter_{metric} {value}");
         anyhow::ensure!(metrics.lines().any(|line| line == wanted), "the witness does not show `{wanted}`");
     }
     let is_new = |line: &str| line.starts_with("arbiter_alarm_active") && line.contains("new-cluster");
@@ -212,7 +246,10 @@ async fn measure(vpc: &Machine, machines: &Machines, window: Duration) -> anyhow
         anyhow::Ok(pid.as_raw_pid().cast_unsigned())
     };
     let watch = |node, service| Stopwatch::start(pid(node, service)?);
-    vpc.run(&["nft", "reset", "counters"], "").await?;
+    let of_witness = machines.get(&Host::Witness).context("the witness has a host")?;
+    for machine in [vpc, of_witness] {
+        machine.run(&["nft", "reset", "counters"], "").await?;
+    }
     let began = Instant::now();
     let [witness, one, two] = NODES.map(|node| watch(node, Service::Arbiterd));
     let [first, second] =
@@ -220,20 +257,22 @@ async fn measure(vpc: &Machine, machines: &Machines, window: Duration) -> anyhow
     sleep(window).await;
     let both =
         |[peer, pinger]: [anyhow::Result<Stopwatch>; 2]| anyhow::Ok(peer?.percent()? + pinger?.percent()?);
-    let bytes_per_s =
-        async |counter: &str| anyhow::Ok(counted_bytes(vpc, counter).await? / began.elapsed().as_secs_f64());
+    let bytes_per_s = async |machine: &Machine, counter: &str| {
+        anyhow::Ok(counted_bytes(machine, counter).await? / began.elapsed().as_secs_f64())
+    };
     let memory = NODES.into_iter().map(|node| Memory::of(pid(node, Service::Arbiterd)?));
     Ok(CostAtRest {
         nodes_percent: [witness?.percent()?, one?.percent()?, two?.percent()?],
         keepalived_percent: [both(first)?, both(second)?],
         memory: memory.collect::<anyhow::Result<_>>()?,
-        message_bytes_per_s: bytes_per_s("messages").await?,
-        ping_bytes_per_s: bytes_per_s("pings").await?,
+        message_bytes_per_s: bytes_per_s(vpc, "messages").await?
+            + bytes_per_s(of_witness, "messages").await?,
+        ping_bytes_per_s: bytes_per_s(vpc, "pings").await?,
     })
 }
 
-async fn counted_bytes(vpc: &Machine, counter: &str) -> anyhow::Result<f64> {
-    let said = vpc.run(&["nft", "list", "counter", "ip", "rest", counter], "").await?;
+async fn counted_bytes(machine: &Machine, counter: &str) -> anyhow::Result<f64> {
+    let said = machine.run(&["nft", "list", "counter", "ip", "rest", counter], "").await?;
     let bytes = said.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
     Ok(bytes.with_context(|| format!("the counter has no bytes: {said}"))?.parse()?)
 }
@@ -253,6 +292,17 @@ table ip rest {
         type filter hook forward priority 0;
         ip protocol { tcp, udp } counter name messages
         ip protocol icmp counter name pings
+    }
+}
+";
+
+/// The messages between the nodes on the witness's host.
+const COUNTERS_OF_WITNESS: &str = "\
+table ip rest {
+    counter messages {}
+    chain output {
+        type filter hook output priority 0;
+        oif lo ip protocol tcp counter name messages
     }
 }
 ";
