@@ -35,6 +35,11 @@ def is_minimised(file: Path) -> bool:
         raise OSError(f"{file} is no stored failure: {error!r}") from error
 
 
+def stored_sample() -> list[Path]:
+    """Each replay takes several seconds of the processors, which limit this gate. The release gate has all the others."""
+    return list(filter(is_minimised, STORED))[::3]
+
+
 def replay(name: str, files: list[Path], group: str | None = None) -> Step:
     return Step(name, f"{SIM} --replay {shlex.join(map(str, files))}", 60, judges.lists("replayed", len(files)), group=group)
 
@@ -50,11 +55,8 @@ def workspace_tests(machine: Needs) -> str:
 
 
 def build() -> Stage:
-    """All that compiles comes first, because it takes the processors that tests with real clocks need."""
-    compiles = [
-        Step("build", "cargo build --locked --workspace --bins --tests", 120, prepares=True),
-        Step("lints", "cargo clippy --locked --workspace --all-targets --color never -- --deny warnings", 60, group="verify"),
-    ]
+    """It comes first, because it takes the processors that tests with real clocks need."""
+    compiles = [Step("build", "cargo build --locked --workspace --bins --tests", 120, prepares=True)]
     installs = [
         Step("linters", "scripts/linters", prepares=True),
         Step("moto", "scripts/internal/python-venv moto", prepares=True),
@@ -62,6 +64,12 @@ def build() -> Stage:
         Step("packages", "scripts/lab packages --routers --clocks --peers --manual", needs=Needs.NAMESPACES),
     ]
     return [compiles, installs]
+
+
+def quiet_stage() -> Stage:
+    """The quick start has the users' timers, which a busy machine can't keep. So it shares the machine only with what yields at once."""
+    clippy = "chrt --idle 0 cargo clippy --locked --workspace --all-targets --color never -- --deny warnings"
+    return [[Step("manual", f"{MANUAL} quick", 20, needs=Needs.ROOT)], [Step("lints", clippy, 60, group="verify")]]
 
 
 def repository() -> Lane:
@@ -91,7 +99,7 @@ def real_nodes() -> Lane:
 def virtual_time() -> Lane:
     planted = " ".join(f"--planted {bug}" for bug in PLANTED)
     return [
-        replay("stored", list(filter(is_minimised, STORED)), group="sim"),
+        replay("stored", stored_sample(), group="sim"),
         # Seed 4 has five nodes, and the planted bugs begin with seed 1.
         Step("seeds", f"{SIM} --seeds 3 --from 2 --twice", 60, judges.seeds_repeat, group="sim"),
         Step("planted", f"{SIM} {planted}", 60, judges.lists("planted", len(PLANTED)), group="sim"),
@@ -101,6 +109,4 @@ def virtual_time() -> Lane:
 def stages(machine: Needs) -> list[Stage]:
     tests = Step("tests", workspace_tests(machine), 60, judges.no_test_is_skipped if machine == Needs.ROOT else succeeds)
     model = Step("model", f"{SIM} --model", 60, judges.model)
-    # It mostly waits, and ends long before the other lanes.
-    manual = Step("manual", f"{MANUAL} quick", 20, needs=Needs.ROOT)
-    return [build(), [[tests], real_nodes(), [manual], repository(), [model], virtual_time()]]
+    return [build(), quiet_stage(), [[tests], real_nodes(), repository(), [model], virtual_time()]]

@@ -11,7 +11,7 @@ PROCEDURES = ["daily", "incidents", "hosts", "disasters"]
 HARMFUL_EVENTS = ["link-loses", "blip", "node-cut-off", "node-stopped", "drain-after-port-closes"]
 # `bench-production` takes all steps of the form `empty-vpc`.
 PRODUCTION_FORMS = ["quick-start", "live-route", "china", "bgp", "one-tunnel"]
-KERNEL_FORMS = ["stack", "policy-based", "vti"]
+KERNEL_FORMS = ["stack", "narrow-hop", "policy-based", "vti"]
 
 HOURS = 60
 
@@ -130,7 +130,7 @@ def virtual_time() -> Lane:
     lives = "--routes 4 --trouble 60 --nemesis life --nemesis cut-leader --nemesis tunnel-down"
     return [
         Step("planted-all", "scripts/sim --planted all"),
-        quick.replay("stored-whole", [file for file in quick.STORED if not quick.is_minimised(file)]),
+        quick.replay("stored-whole", sorted(set(quick.STORED) - set(quick.stored_sample()))),
         Step("seeds-lives", f"scripts/sim --seeds 200 {lives}"),
         # In parts, so that an interruption loses little.
         *(Step(f"seeds-fresh-{part}", "scripts/sim --seeds 100", group="seeds-fresh") for part in (1, 2, 3, 4, 5)),
