@@ -318,8 +318,8 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
     });
     let tally = Tally::default();
     tasks.keep("forwarded probes", (parts.clone(), tally.clone()), |(node, tally)| {
-        ForwardedTask::new(node.me, Box::new(HostWire::new(tally)), node.prober, node.clock)
-            .run(node.control, node.states)
+        let wire = HostWire::new(tally, Arc::clone(&node.clock));
+        ForwardedTask::new(node.me, Box::new(wire), node.prober, node.clock).run(node.control, node.states)
     });
     tasks.keep("traffic counters", parts.clone(), move |node| {
         traffic_reports::count(node.me, tally.clone(), node.control, node.prober, node.clock, node.states)

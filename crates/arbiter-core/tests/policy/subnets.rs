@@ -14,7 +14,8 @@ fn probe_host(policy: &mut Policy, host: [u8; 4]) {
 
 #[test]
 fn a_new_policy_may_not_have_these_mistakes_and_a_node_still_starts_with_them() {
-    let mistakes: [(fn(&mut Policy), &str); 5] = [
+    type Mistake = fn(&mut Policy);
+    let mistakes: [(Mistake, &str); 5] = [
         (|policy| policy.routes[0].subnets = networks(["0.0.0.0/0"]), "`0.0.0.0/0` is no subnet of a VPC"),
         (|policy| probe_host(policy, [10, 10, 255, 255]), "`10.10.255.255` is a broadcast address"),
         (|policy| probe_host(policy, [10, 10, 0, 0]), "`10.10.0.0` is a broadcast address, or no address"),

@@ -7,15 +7,16 @@ use super::ports::Ports;
 use super::size::{Size, TooBig};
 use super::tap::{Passage, Tap};
 use super::task::Wire;
+use arbiter_control::clock::Clock;
 use arbiter_core::forwarded::{Due, ProbeKey, Sighting, Stage, is_on_internet};
 use arbiter_core::ids::PathId;
 use arbiter_core::policy::Policy;
+use arbiter_core::time::MonoMs;
 use arbiter_linux::WayChanges;
 use futures::FutureExt as _;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
 
 /// For each path, the packets of forwarded probes that its tunnel has sent. They are no users' traffic. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -34,14 +35,15 @@ impl Tally {
 /// It must be used within a tokio runtime.
 pub struct HostWire {
     tally: Tally,
+    clock: Arc<dyn Clock>,
     open: Option<Open>,
     uplink_address: Option<Ipv4Addr>,
     exchanges: usize,
 }
 
 impl HostWire {
-    pub const fn new(tally: Tally) -> Self {
-        Self { tally, open: None, uplink_address: None, exchanges: 0 }
+    pub const fn new(tally: Tally, clock: Arc<dyn Clock>) -> Self {
+        Self { tally, clock, open: None, uplink_address: None, exchanges: 0 }
     }
 
     fn try_send(&mut self, policy: &Policy, due: Due, key: &ProbeKey) -> Result<(), Obstacle> {
@@ -57,7 +59,7 @@ impl HostWire {
             number: due.number,
             port: probe.ports.for_exchange(self.exchanges),
             uplink_mac: probe.course.uplink.addr().ok_or(Obstacle::NoUplink)?,
-            mtu: probe.size.bytes(probe.course.mtu_towards(key.target)?, Instant::now()),
+            mtu: probe.size.bytes(probe.course.mtu_towards(key.target)?, self.clock.now()),
         };
         for packet in due.packets.iter() {
             open.tap.inject(&request.frame(packet)?, &open.links.injection)?;
@@ -100,7 +102,7 @@ impl Wire for HostWire {
                 Recognised::Probe(packet) => {
                     sightings.extend(open.follow(packet, passage, keys, &self.tally))
                 }
-                Recognised::TooBig(message) => open.note_too_big(message, passage),
+                Recognised::TooBig(message) => open.note_too_big(message, passage, self.clock.now()),
             }
         }
         sightings
@@ -207,12 +209,12 @@ impl Open {
     }
 
     /// It counts only if it would reach a user.
-    fn note_too_big(&mut self, message: TooBig, passage: Passage) {
+    fn note_too_big(&mut self, message: TooBig, passage: Passage, now: MonoMs) {
         let is_delivered = passage.is_outgoing || self.is_on_link(message.source);
         for (key, probe) in &mut self.probes {
             let is_own = (key.source, key.target) == (message.source, message.target);
             if is_delivered && is_own && probe.ports.contains(message.port) {
-                probe.size.note_too_big(message.mtu, Instant::now());
+                probe.size.note_too_big(message.mtu, now);
             }
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! A narrow hop is no fault if users learn of it, from path MTU discovery or from a clamped MSS. The ping learns of it in the same ways.
 
+use arbiter_core::time::MonoMs;
 use std::net::Ipv4Addr;
-use std::time::{Duration, Instant};
 
 /// The MTU of `arbiter-inject`. No line to a site is expected to carry more.
 const MTU_MAX: usize = 1_500;
@@ -18,7 +18,7 @@ const SEGMENT_HEADERS: usize = 40;
 pub(super) const MSS_MAX: u16 = (MTU_MAX - SEGMENT_HEADERS) as u16;
 
 /// After this time a host tries large packets again (RFC 1191, section 6.3).
-const DISCOVERED_FOR: Duration = Duration::from_mins(10);
+const DISCOVERED_FOR_MS: u64 = 600_000;
 
 /// A router's message that a ping needs fragmentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(super) struct TooBig {
 pub(super) struct Size {
     /// That of its last SYN, as it left the gateway.
     mss: Option<u16>,
-    discovered: Option<(usize, Instant)>,
+    discovered: Option<(usize, MonoMs)>,
 }
 
 impl Size {
@@ -43,14 +43,15 @@ impl Size {
         self.mss = Some(mss);
     }
 
-    pub fn note_too_big(&mut self, mtu: usize, now: Instant) {
+    pub fn note_too_big(&mut self, mtu: usize, now: MonoMs) {
         self.discovered = Some((mtu.max(MTU_MIN), now));
     }
 
     /// `of_route`: the MTU that this gateway's kernel knows for the target.
-    pub fn bytes(&self, of_route: usize, now: Instant) -> usize {
+    pub fn bytes(&self, of_route: usize, now: MonoMs) -> usize {
         let clamped = self.mss.map(|mss| usize::from(mss) + SEGMENT_HEADERS);
-        let discovered = self.discovered.filter(|(_, at)| now - *at < DISCOVERED_FOR).map(|(mtu, _)| mtu);
+        let discovered =
+            self.discovered.filter(|(_, at)| now.since_ms(*at) < DISCOVERED_FOR_MS).map(|(mtu, _)| mtu);
         clamped.into_iter().chain(discovered).fold(of_route.min(MTU_MAX), usize::min)
     }
 }
@@ -61,13 +62,13 @@ mod tests {
 
     #[test]
     fn a_discovered_mtu_expires_and_a_clamp_does_not() {
-        let now = Instant::now();
+        let now = MonoMs(0);
         let mut size = Size::default();
         assert_eq!(size.bytes(9_001, now), 1_500);
 
         size.note_mss(1_360);
         size.note_too_big(1_300, now);
         assert_eq!(size.bytes(1_436, now), 1_300);
-        assert_eq!(size.bytes(1_436, now + DISCOVERED_FOR), 1_400);
+        assert_eq!(size.bytes(1_436, now.plus_ms(DISCOVERED_FOR_MS)), 1_400);
     }
 }

@@ -5,9 +5,11 @@ use arbiter_core::forwarded::Stage::{Delivered, Forwarded, Injected, Returned};
 use arbiter_core::forwarded::{Due, Packet, Packets, ProbeKey, Sighting, Stage};
 use arbiter_core::policy::Policy;
 use arbiter_isolation::{execute, in_namespaces_async};
+use arbiter_probe::BoottimeClock;
 use arbiter_probe::forwarded::{HostWire, Tally, Wire};
 use arbiter_reference::tunnel;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Duration;
 
 const SCRIPT: &str = include_str!("../../../../../deploy/package/inject.sh");
@@ -25,7 +27,7 @@ struct Probes {
 impl Probes {
     fn new(policy: Policy, target: &str) -> Self {
         execute("sh", &["-c", SCRIPT]);
-        let mut wire = HostWire::new(Tally::default());
+        let mut wire = HostWire::new(Tally::default(), Arc::new(BoottimeClock));
         wire.use_uplink(Some(UPLINK));
 
         let target = target.parse().unwrap();
