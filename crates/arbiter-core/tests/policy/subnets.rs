@@ -15,9 +15,10 @@ fn probe_host(policy: &mut Policy, host: [u8; 4]) {
 #[test]
 fn a_new_policy_may_not_have_these_mistakes_and_a_node_still_starts_with_them() {
     type Mistake = fn(&mut Policy);
-    let mistakes: [(Mistake, &str); 5] = [
+    let mistakes: [(Mistake, &str); 6] = [
         (|policy| policy.routes[0].subnets = networks(["0.0.0.0/0"]), "`0.0.0.0/0` is no subnet of a VPC"),
         (|policy| probe_host(policy, [10, 10, 255, 255]), "`10.10.255.255` is a broadcast address"),
+        (|policy| probe_host(policy, [255; 4]), "`255.255.255.255` is a broadcast address"),
         (|policy| probe_host(policy, [10, 10, 0, 0]), "`10.10.0.0` is a broadcast address, or no address"),
         (|policy| probe_host(policy, [224, 0, 0, 1]), "`224.0.0.1` is a broadcast address, or no address"),
         (
@@ -50,8 +51,8 @@ fn a_route_with_more_subnets_than_are_probed_is_named() {
     after(
         with_subnets(33),
         &[
-            "warning: forwarded_probes: no probe measures private-1: a path has at most 64 pairs of subnet and target (write one \
-           network for several subnets that are next to each other, or name fewer hosts)",
+            "warning: forwarded_probes: no probe measures private-1: a path has at most 64 pairs of subnet and target, and its router is \
+             a target too (in `subnets`, write one network for several that are next to each other, or name fewer hosts)",
         ],
     );
 }

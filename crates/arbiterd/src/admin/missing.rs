@@ -99,22 +99,29 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
 /// A firewall that drops the packets of detours also drops the pings through its gateway.
 pub(super) fn unproved_detours(snapshot: &Snapshot, local: LocalFeatures) -> Option<MissingFeature> {
     let policy = &snapshot.state.policy;
+    let tunnels = tunnels_to_sites(policy);
+    // Otherwise the pings may be lost for another reason, or not be sent.
+    let is_up =
+        |path: &&Path| snapshot.plan.paths.get(&path.id).is_some_and(|judged| judged.verdict == Verdict::Up);
+    if !tunnels.iter().all(is_up) {
+        return None;
+    }
+
     let is_unproved = |path: &&Path| {
-        snapshot.plan.paths.get(&path.id).is_some_and(|judged| judged.verdict == Verdict::Up)
-            && policy.address_of(&path.id).is_none()
-            && is_forwarded(policy, &snapshot.evidence, &path.id).is_none()
+        policy.address_of(&path.id).is_none()
+            && is_forwarded(policy, &snapshot.evidence, &path.id) != Some(true)
     };
-    let unproved: Vec<&str> =
-        tunnels_to_sites(policy).into_iter().filter(is_unproved).map(|path| path.id.as_str()).collect();
+    let unproved: Vec<&str> = tunnels.into_iter().filter(is_unproved).map(|path| path.id.as_str()).collect();
 
     (local.has_detour && !unproved.is_empty()).then(|| MissingFeature {
         name: "detour-proof".into(),
         costs: format!(
-            "no ping of another gateway has passed {}, so a detour may be dropped. A drain makes none",
+            "no ping of another gateway passes {}, so a detour may be dropped. A drain makes none",
             name_list(unproved.into_iter(), NAMED)
         ),
-        remedy: "on each gateway, let the forward chain accept the interface `detour`: `iptables -I FORWARD -i detour -j ACCEPT`, and the \
-                 same with `-o`. These pings pass no policy-based tunnel"
+        remedy: "on each gateway, accept the interface `detour` in the forward chain that drops it: `iifname detour accept` and `oifname \
+                 detour accept` with nftables, or `iptables -I FORWARD -i detour -j ACCEPT` and the same with `-o`. These pings pass no \
+                 policy-based tunnel"
             .into(),
     })
 }

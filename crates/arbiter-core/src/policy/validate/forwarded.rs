@@ -64,7 +64,10 @@ fn can_be_host(policy: &Policy, host: Ipv4Addr) -> bool {
         .iter()
         .filter_map(Destination::ipv4)
         .filter(|network| network.prefix_len() < 31);
-    !host.is_multicast() && !networks.any(|network| host == network.network() || host == network.broadcast())
+    !host.is_multicast()
+        && !host.is_broadcast()
+        && !host.is_unspecified()
+        && !networks.any(|network| host == network.network() || host == network.broadcast())
 }
 
 fn left_out(policy: &Policy, findings: &mut Findings) {
@@ -77,9 +80,9 @@ fn left_out(policy: &Policy, findings: &mut Findings) {
         findings.warning(
             "forwarded_probes",
             format!(
-                "no probe measures {routes}: a path has at most {PER_PATH_MAX} pairs of subnet and target"
+                "no probe measures {routes}: a path has at most {PER_PATH_MAX} pairs of subnet and target, and its router is a target too"
             ),
-            "write one network for several subnets that are next to each other, or name fewer hosts",
+            "in `subnets`, write one network for several that are next to each other, or name fewer hosts",
         );
     }
 }
