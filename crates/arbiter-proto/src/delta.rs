@@ -64,7 +64,8 @@ impl DeltaWriter {
         let of_numbers = difference(&self.last, &message);
         let is_short =
             of_numbers.as_ref().is_some_and(|delta| delta.encoded_len() < message.len() / SHORT_PART);
-        let packed = (!is_short).then(|| compress_prepend_size_with_dict(&message, &self.last));
+        let is_first = self.last.is_empty();
+        let packed = (!is_short && !is_first).then(|| compress_prepend_size_with_dict(&message, &self.last));
         self.last = message;
 
         let packed = packed.map(|packed| Delta { packed: Some(packed), ..Delta::default() });
@@ -244,7 +245,7 @@ mod tests {
         let read = |packed: &[u8]| {
             DeltaReader::new(4).read::<v1::Echo>(Delta { packed: Some(packed.to_vec()), ..Delta::default() })
         };
-        assert_eq!(read(&[0, 0, 0, 0x7f, 0]), Err(BadDelta::TooLong { bytes: 0x7f00_0000, limit: 4 }));
+        assert_eq!(read(&[200, 0, 0, 0, 0xff]), Err(BadDelta::TooLong { bytes: 200, limit: 4 }));
         assert_eq!(read(&[4, 0, 0, 0, 0, 9, 0]), Err(BadDelta::Misfit));
         assert_eq!(read(&[4]), Err(BadDelta::Misfit));
     }

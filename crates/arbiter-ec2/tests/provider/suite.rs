@@ -67,7 +67,9 @@ async fn the_fixture_is_read_as_it_is(ec2: &Ec2, world: &Fixture) {
     }
     let sound = InstanceSeen::sound(InstanceState::Running);
     for name in ["strongswan-1", "strongswan-2"] {
-        assert_eq!(seen.instances[&name.into()], sound, "{name}");
+        let instance = &seen.instances[&name.into()];
+        assert!(instance.interface_address.is_some_and(|address| address.is_private()), "{name}");
+        assert_eq!(InstanceSeen { interface_address: None, ..instance.clone() }, sound, "{name}");
     }
     let routes_only = ec2.observe(&policy(world), Scope::Routes).await.unwrap();
     assert_eq!(routes_only.routes, seen.routes);

@@ -16,7 +16,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// What is sent through this interface arrives on the one that has its destination's MAC address. `arbiterd-inject.service` makes it.
-pub(super) const INJECTION: &str = "arbiter-inject";
+const INJECTION: &str = "arbiter-inject";
 
 /// The interfaces of this host.
 pub(super) struct Links {
@@ -42,7 +42,7 @@ impl Links {
             }
         }
 
-        let injection = *by_name.get(INJECTION).ok_or(Obstacle::NoInjection)?;
+        let injection = *by_name.get(INJECTION).ok_or(Obstacle::NoInterface(INJECTION))?;
         Ok(Self { injection, by_name, holders })
     }
 

@@ -1,14 +1,13 @@
 //! Why a gateway can't send a forwarded probe. The alarm `unmeasured` shows the text.
 
-use super::course::INJECTION;
 use arbiter_core::ids::PathId;
 use std::io;
 use std::net::Ipv4Addr;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Obstacle {
-    #[error("it has no interface `{INJECTION}`")]
-    NoInjection,
+    #[error("it has no interface `{0}`")]
+    NoInterface(&'static str),
     #[error("it has no route into the VPC")]
     NoUplink,
     #[error("none of its interfaces has {0}, the address of the one at which its routes point")]

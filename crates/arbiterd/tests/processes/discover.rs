@@ -208,8 +208,7 @@ async fn init_asks_for_a_host_in_each_network() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn init_takes_nat_instances_which_never_fail_back_unasked() {
-    let folder = tempfile::tempdir().unwrap();
-    let ec2 = ec2(folder.path()).await;
+    let ec2 = ec2_with(EndpointSettings::default()).await;
     let to_nat_instances = ec2.world().edit(|world, act| {
         let everything = Destination::parse("0.0.0.0/0").unwrap();
         for (table, interface) in [(TABLE_1, INTERFACE_1), (TABLE_2, INTERFACE_2)] {
