@@ -26,12 +26,11 @@ OUTAGE_FAULTS = {
 OFFICE_CASES_ON_SCOREBOARD = ["drains-subnet", "drains-syns", "drains-large", "drains-return-route"]
 PLANTED_PARTS = 4
 FRESH_SEED_PARTS = 10
+MODEL_PARTS = 3
 # With fewer, a campaign does not check that the faults of an everyday network have had an effect.
 SEEDS_IN_PART = 100
 
 LIMIT_MAX_MIN = 60
-# The model checker has no option for a part of its sets, and needs 45 minutes for all.
-FULL_MODEL_LIMIT_MIN = 90
 
 MANUAL = ("docs/*", "*.md")
 # No step here reads these. A fingerprint has what this file says of its step: the command, the limit and the judge.
@@ -209,10 +208,13 @@ def virtual_machines() -> Lane:
 
 
 def long_searches() -> Lane:
-    """They can't be split, and would not keep their limits in spare time."""
+    """They would not keep their limits in spare time."""
     steps = [
         Step("seeds-calm", "scripts/sim --built --seeds 2 --trouble 0 --calm 10", LIMIT_MAX_MIN, builds=CAMPAIGN_BUILDS),
-        Step("model-full", f"{quick.SIM} --model --size full", FULL_MODEL_LIMIT_MIN, judges.model),
+        *(
+            Step(f"model-full-{part}", f"{quick.SIM} --model --size full --part {part}", LIMIT_MAX_MIN, judges.model, group="model-full")
+            for part in range(1, MODEL_PARTS + 1)
+        ),
     ]
     return ignoring(MANUAL, steps)
 

@@ -230,7 +230,7 @@ class Catalogue(unittest.TestCase):
         self.assertEqual(len({step.name for step in self.steps}), len(self.steps))
 
     def test_no_step_may_take_over_an_hour(self) -> None:
-        self.assertEqual([step.name for step in self.steps if step.limit_min > 60], ["model-full"])
+        self.assertEqual([step.name for step in self.steps if step.limit_min > 60], [])
 
     def test_optimised_programs_come_from_a_build_of_the_same_run(self) -> None:
         builds = {step.name for step in self.steps if step.prepares}

@@ -3,7 +3,7 @@
 use anyhow::Context;
 use arbiter_model::clause::CLAUSES;
 use arbiter_model::report::{Report, leave_out};
-use arbiter_model::sound::Size;
+use arbiter_model::sound::{PARTS, Size};
 use clap::Parser;
 use std::io::Write;
 use std::process::ExitCode;
@@ -19,6 +19,9 @@ struct Cli {
     /// How many clusters to explore
     #[arg(long, value_enum, default_value_t = Size::Slice)]
     size: Size,
+    /// Explore only this third of the larger clusters of `--size full`
+    #[arg(long, requires = "size", value_parser = clap::value_parser!(u8).range(1..=i64::from(PARTS)))]
+    part: Option<u8>,
     /// Leave out only this clause, and show the steps that violate a guarantee
     #[arg(long, value_name = "NAME", conflicts_with_all = ["json", "size"])]
     clause: Option<String>,
@@ -41,7 +44,7 @@ fn main() -> anyhow::Result<ExitCode> {
     if let Some(name) = &cli.clause {
         return show_clause(name);
     }
-    let report = Report::make(cli.size, |line| eprintln!("{line}"));
+    let report = Report::make(cli.size, cli.part, |line| eprintln!("{line}"));
     if cli.json {
         eprintln!("{}", report.summary());
         print(&serde_json::to_string(&report)?)?;

@@ -58,7 +58,7 @@ pub struct Report {
 
 impl Report {
     /// Runs all searches on two threads, because the smallest machines have two cores. `told` gets a line after each search.
-    pub fn make(size: sound::Size, told: impl Fn(&str) + Sync) -> Self {
+    pub fn make(size: sound::Size, part: Option<u8>, told: impl Fn(&str) + Sync) -> Self {
         let permission = in_parallel(&permission::SEARCHES, |shortcut| {
             let search = permission::search(*shortcut);
             told(&search.line());
@@ -74,7 +74,7 @@ impl Report {
             told(&search.line());
             search
         });
-        let worlds = sound::worlds(size);
+        let worlds = sound::worlds(size, part);
         // The largest ones come first, so that both threads end at about the same time.
         let sound = in_parallel(&worlds, |bounds| {
             let worlds = explore_sound(*bounds);

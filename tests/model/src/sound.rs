@@ -70,10 +70,31 @@ const EACH: &[Bounds] = &[
     Bounds { policies: 2, setting: Setting::Returns, ..Bounds::routes(0, 0, 2) },
 ];
 
-pub fn worlds(size: Size) -> Vec<Bounds> {
+/// The number of parts into which the larger sets of `--size full` can be split.
+pub const PARTS: u8 = 3;
+
+/// `part`: only that one of the larger sets, from 1 to [`PARTS`].
+pub fn worlds(size: Size, part: Option<u8>) -> Vec<Bounds> {
     let more = match size {
         Size::Slice => &[],
         Size::Full => MORE,
     };
-    more.iter().chain(SLICE).chain(EACH).copied().collect()
+    let numbered = more.iter().zip((1..=PARTS).cycle());
+    let chosen =
+        numbered.filter(|(_, number)| part.is_none_or(|part| part == *number)).map(|(bounds, _)| bounds);
+    chosen.chain(SLICE).chain(EACH).copied().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_larger_set_is_in_one_part() {
+        let parts: Vec<String> =
+            (1..=PARTS).flat_map(|part| worlds(Size::Full, Some(part))).map(|it| format!("{it:?}")).collect();
+        for bounds in MORE {
+            assert_eq!(parts.iter().filter(|it| **it == format!("{bounds:?}")).count(), 1, "{bounds}");
+        }
+    }
 }
