@@ -261,6 +261,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         let source = status_port::NodeSource {
             admin,
             audience,
+            state: raft.state(),
             trust: trust.clone(),
             diary,
             other_pages: local.pages.clone(),

@@ -1,6 +1,5 @@
 //! Who may read the status port. It has no login, and a gateway's public address leads to its private one, whatever the port.
 
-use arbiter_core::destination::Destination;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use std::net::IpAddr;
@@ -8,25 +7,26 @@ use std::net::IpAddr;
 #[derive(Debug)]
 pub(crate) enum Audience {
     Anybody,
-    /// Private addresses, and these networks of the sites.
-    Inside(Vec<Destination>),
+    /// Private addresses, and the networks of the sites.
+    Inside,
 }
 
 impl Audience {
     /// An operator who lets a gateway listen on all addresses, or on a public one, has opened it on purpose.
     pub fn of(policy: &Policy, me: NodeId, listens_on: IpAddr) -> Self {
         if policy.gateway_of_node(me).is_none() || !is_private(listens_on) {
-            return Self::Anybody;
+            Self::Anybody
+        } else {
+            Self::Inside
         }
-
-        let sites = policy.destinations().iter().filter(|destination| !destination.is_everything());
-        Self::Inside(sites.cloned().collect())
     }
 
-    pub fn has(&self, client: IpAddr) -> bool {
+    /// `policy`: the one in force, which may have sites that the node's file lacks.
+    pub fn has(&self, client: IpAddr, policy: &Policy) -> bool {
+        let mut sites = policy.destinations().iter().filter(|destination| !destination.is_everything());
         match self {
             Self::Anybody => true,
-            Self::Inside(sites) => is_private(client) || sites.iter().any(|site| site.contains(client)),
+            Self::Inside => is_private(client) || sites.any(|site| site.contains(client)),
         }
     }
 }
@@ -52,7 +52,7 @@ mod tests {
         let policy = canned::policy();
         let gateway = policy.gateways[0].node;
         let admits = |node, listens_on: &str, client: &str| {
-            Audience::of(&policy, node, listens_on.parse().unwrap()).has(client.parse().unwrap())
+            Audience::of(&policy, node, listens_on.parse().unwrap()).has(client.parse().unwrap(), &policy)
         };
 
         assert!(!admits(gateway, "172.16.1.157", "203.0.113.7"));
@@ -61,5 +61,16 @@ mod tests {
         );
         assert!(admits(gateway, "0.0.0.0", "203.0.113.7"));
         assert!(admits(NodeId(99), "172.16.5.10", "203.0.113.7"), "a witness has no public address");
+    }
+
+    #[test]
+    fn a_site_that_was_added_since_the_start_may_have_public_addresses() {
+        let first = canned::policy();
+        let audience = Audience::of(&first, first.gateways[0].node, "172.16.1.157".parse().unwrap());
+
+        let mut later = canned::policy();
+        later.routes[0].set_destination("203.0.113.0/24");
+        let admits = |policy| audience.has("203.0.113.7".parse().unwrap(), policy);
+        assert!(admits(&later) && !admits(&first));
     }
 }

@@ -17,6 +17,7 @@ use crate::port;
 use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_control::Snapshot;
+use arbiter_core::state::ClusterState;
 use arbiter_proto::v1;
 use arbiter_web::day::{Diary, Today};
 use arbiter_web::line::LineDays;
@@ -26,6 +27,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 
 /// Opens the port, if it is configured.
 ///
@@ -53,6 +55,7 @@ pub(crate) fn start(tasks: &Tasks, listener: std::net::TcpListener, source: Node
 pub(crate) struct NodeSource {
     pub admin: Arc<AdminService>,
     pub audience: Audience,
+    pub state: watch::Receiver<Arc<ClusterState>>,
     pub trust: Trust,
     pub diary: Diary,
     pub other_pages: BTreeMap<String, String>,
@@ -65,7 +68,7 @@ impl Source for NodeSource {
     }
 
     fn admits(&self, client: IpAddr) -> bool {
-        self.audience.has(client)
+        self.audience.has(client, &self.state.borrow().policy)
     }
 
     fn certificate_days_left(&self) -> Option<u64> {
