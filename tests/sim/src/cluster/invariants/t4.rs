@@ -10,9 +10,7 @@ use crate::cluster::receivers::Heard;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::{TRAFFIC, is_traffic};
 use arbiter_core::ids::{NodeId, RouteId};
-use arbiter_core::policy::{Receiver, ReceiverKind};
-use arbiter_core::problems::Site;
-use arbiter_core::state::{ClusterState, RULES_VERSION};
+use arbiter_core::policy::{Receiver, ReceiverKind, Route};
 use arbiter_notify::State;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -53,12 +51,15 @@ pub(super) struct Told {
     reported: bool,
 }
 
-/// The key under which people hear of the stopped traffic of a route.
+/// The key under which people hear of the stopped traffic of a route. Each site of the world has one, and all but the first name a network.
 fn key_of(sim: &Sim, route: &RouteId) -> String {
-    let state =
-        ClusterState { policy: sim.wanted(), rules_version: RULES_VERSION, ..ClusterState::default() };
-    let site = Site::all(&state).into_iter().find(|site| site.routes.contains(route));
-    site.map_or_else(|| TRAFFIC.to_owned(), |site| site.key)
+    let wanted = sim.wanted();
+    let site =
+        wanted.route(route).map(site_of).filter(|site| Some(*site) != wanted.routes.first().map(site_of));
+
+    let of_site = wanted.routes.iter().filter(|other| other.is_in_table() && Some(site_of(other)) == site);
+    let network = of_site.map(Route::destination).min();
+    network.map_or_else(|| TRAFFIC.to_owned(), |network| format!("{TRAFFIC} {network}"))
 }
 
 /// Whether a receiver knows of an outage with this key that began after this time.

@@ -9,6 +9,9 @@ use arbiter_core::ids::PolicyVersion;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// Longer than T4 allows an outage to go untold.
+const SILENCED_MS: u64 = 90_000;
+
 /// Sends a command, and counts it if it was accepted.
 async fn ask(sim: &Sim, name: &'static str, operation: Operation) {
     if sim.ask(operation).await.is_some_and(|answer| answer.applied == Applied::Accepted) {
@@ -51,12 +54,15 @@ pub(super) async fn switchover(sim: Arc<Sim>, mut random: Random) {
     }
 }
 
+/// The gateway is also silenced, for longer than the drain. That must hold back no alert of stopped traffic, and no all-clear.
 pub(super) async fn drain(sim: Arc<Sim>, mut random: Random) {
     let gateways: Vec<_> = sim.policy.gateways.iter().collect();
     let Some(gateway) = random.pick(&gateways) else { return };
     let (id, reason) = (gateway.id.clone(), "upgrade".to_owned());
     ask(&sim, "operator-drain", Operation::Drain { gateway: id.clone(), reason }).await;
-    between(&mut random, 1_000, 8_000).await;
+    let silence =
+        Operation::Silence { subject: id.to_string(), reason: "upgrade".to_owned(), for_ms: SILENCED_MS };
+    tokio::join!(sim.ask(silence), between(&mut random, 1_000, 8_000));
     sim.retry(Operation::Undrain { gateway: id }).await;
 }
 
