@@ -80,6 +80,13 @@ fn the_first_pages_stay_short() {
 }
 
 #[test]
+fn the_guides_stay_short() {
+    let guides = guides().into_iter().filter(|page| !page.ends_with("README.md"));
+    let words: usize = guides.map(|page| read(&page).split_whitespace().count()).sum();
+    assert!(words <= 25_000, "the guides have {words} words");
+}
+
+#[test]
 fn the_guides_use_the_words_of_the_field() {
     let guides = guides();
     assert!(guides.len() > 20, "{guides:?}");

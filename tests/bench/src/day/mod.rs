@@ -130,9 +130,9 @@ mod tests {
     fn the_published_table_is_that_of_the_published_results() {
         let docs = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs"));
         let results = Results::read(&docs.join("../tests/bench/results/day.jsonl")).unwrap();
-        let page = std::fs::read_to_string(docs.join("benchmarks.md")).unwrap();
 
-        for bgp in [false, true] {
+        for (bgp, page) in [(false, "benchmarks.md"), (true, "internals/results.md")] {
+            let page = std::fs::read_to_string(docs.join(page)).unwrap();
             assert_eq!(Report::of(&results, &all_rows(bgp), &all_columns(bgp)).missing, 0);
             assert!(
                 page.contains(&whole_table(&results, bgp)),
