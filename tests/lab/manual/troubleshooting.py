@@ -64,6 +64,7 @@ def capture_of_asymmetric_routing(site: Installation, page: Section):
 
 @procedure(Group.INCIDENTS, "troubleshooting#Pings work and transfers hang")
 def mtu_black_hole(site: Installation, page: Section):
+    """The routers have no BFD, so no move would help. The scenario `mtu-black-hole` has a site that follows."""
     ping = page.command("ping -M do")
     site.typed.add(ping)
 
@@ -71,15 +72,17 @@ def mtu_black_hole(site: Installation, page: Section):
         return site.lab.run_in_network("private-1", f"{ping} -c 2 -i 0.2 -W 1").returncode == 0
 
     expect("large pings pass", large_pings_pass(), True)
-    site.type('arbiterctl pause --reason "to see the symptom"')
     site.lab.fault("mtu-black-hole")
     expect("large pings pass", large_pings_pass(), False)
     site.lab.until_packets_flow()
 
-    site.type("arbiterctl resume")
     until("the alarm path-avoided shows", lambda: "path-avoided" in site.alarms())
     expect_words(site.type("arbiterctl status", code=ANY_CODE), "full-size")
+    stays("the routes", site.lab.routes, HOME, 5)
+
+    site.type("arbiterctl switchover private-1 tunnel-2")
     until("the gateway of private-1", lambda: site.lab.routes()["private-1"], "strongswan-2")
+    expect("large pings pass, although their replies still take the narrow link", large_pings_pass(), False)
 
 
 @procedure(Group.INCIDENTS, "troubleshooting#My drain was rolled back")
