@@ -30,6 +30,11 @@ macro_rules! clock_reading {
             pub fn plus_ms(self, ms: u64) -> Self {
                 Self(self.0.saturating_add(ms))
             }
+
+            #[must_use]
+            pub const fn minus_ms(self, ms: u64) -> Self {
+                Self(self.0.saturating_sub(ms))
+            }
         }
     };
 }

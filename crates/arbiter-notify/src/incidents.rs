@@ -120,12 +120,8 @@ pub(crate) fn of_outages(snapshot: &Snapshot, watched: &Watched) -> Option<Incid
     let out: BTreeMap<&str, Out<'_>> = outages.all().map(|out| (out.route.as_str(), out)).collect();
     let since = out.values().map(|out| out.since).min()?;
     let detail = flow::evidence(out.iter().map(|(route, out)| (*route, out.evidence)));
-    // Other sites have messages of their own, so this one must not outdate with them.
-    let seen = snapshot.seen().into_iter().map(|seen| match seen.route {
-        route if out.contains_key(route) => Seen { flow: Flow::Stopped, ..seen },
-        route if site.has(route) => seen,
-        _ => Seen { flow: Flow::Unknown, ..seen },
-    });
+    let mut seen = seen_at(snapshot, site);
+    seen.iter_mut().filter(|seen| out.contains_key(seen.route)).for_each(|seen| seen.flow = Flow::Stopped);
     let again = if out.values().any(|out| out.flaps) { ", again and again" } else { "" };
     let raised = snapshot
         .alarms
@@ -136,7 +132,7 @@ pub(crate) fn of_outages(snapshot: &Snapshot, watched: &Watched) -> Option<Incid
         affects: asked_for_routes(policy, |route| out.contains_key(route)),
         urgency: site.urgency(),
         what: title_of_outage(site, policy),
-        effect: format!("{}{again}.", flow::sentence(&seen.collect::<Vec<_>>())),
+        effect: format!("{}{again}.", flow::sentence(&seen)),
         since_wall_ms: Some(since),
         routes: out.values().map(|out| out.route.clone()).collect(),
         ..of_alarm(&site.key, &flow::stopped_alarm(site, first, detail, raised))
@@ -168,7 +164,7 @@ pub(crate) fn of_unseen(
         affects,
         urgency: known.urgency,
         what: known.what.clone(),
-        effect: effect_at(snapshot, site),
+        effect: say_effect(snapshot, &seen_at(snapshot, site)),
         since_wall_ms: known.since_wall_ms,
         ..of_alarm(&site.key, &flow::stopped_alarm(site, first, detail, None))
     })
@@ -218,11 +214,14 @@ pub(crate) fn effect(snapshot: &Snapshot) -> String {
     say_effect(snapshot, &snapshot.seen())
 }
 
-/// The same for the routes of one site.
-fn effect_at(snapshot: &Snapshot, site: &Site) -> String {
-    let mut seen = snapshot.seen();
-    seen.iter_mut().filter(|seen| !site.has(seen.route)).for_each(|other| other.flow = Flow::Flows);
-    say_effect(snapshot, &seen)
+/// For a sentence about the troubled routes of one site. It names no route of another one, so it does not outdate with them.
+fn seen_at<'a>(snapshot: &'a Snapshot, site: &Site) -> Vec<Seen<'a>> {
+    let unremarkable = |seen| Seen { flow: Flow::Flows, away_on: None, ..seen };
+    snapshot
+        .seen()
+        .into_iter()
+        .map(|seen| if site.has(seen.route) { seen } else { unremarkable(seen) })
+        .collect()
 }
 
 fn say_effect(snapshot: &Snapshot, seen: &[Seen<'_>]) -> String {

@@ -1,7 +1,7 @@
 //! Outages that wake nobody. A probe needs seconds to confirm a loss, so a short one is over before it has been seen for long enough.
 //! `report` lists it all the same.
 
-use crate::recorder::LASTS_MS;
+use crate::recorder::{LASTS_MS, LOOK_EVERY_MS};
 use arbiter_core::availability::{Disruption, Period};
 use arbiter_core::flow::{Flow, Flows, Traffic};
 use arbiter_core::ids::RouteId;
@@ -27,11 +27,12 @@ impl Interruptions {
 
         for (route, traffic) in flows.iter().filter(|(route, _)| !out.contains(route)) {
             self.follow(route, traffic, wall);
+            self.follow_failover(route, traffic, wall);
         }
     }
 
     fn follow(&mut self, route: &RouteId, traffic: &Traffic, wall: UnixMs) {
-        let changed = UnixMs(wall.0.saturating_sub(traffic.for_ms));
+        let changed = wall.minus_ms(traffic.for_ms);
         if traffic.flow == Flow::Stopped {
             self.stops.entry(route.clone()).or_insert_with(|| (changed, traffic.evidence.clone()));
             return;
@@ -41,7 +42,33 @@ impl Interruptions {
         let awaits_result = traffic.unmeasured_ms.is_some_and(|unmeasured_ms| unmeasured_ms < LASTS_MS);
         if !awaits_result && let Some((from, cause)) = self.stops.remove(route) {
             let period = Period { from, to: changed };
-            self.over.extend((period.ms() >= LASTS_MS).then(|| (route.clone(), period, cause)));
+
+            // Whether a look meets a move is chance, and sees only a part of what that has ended.
+            let has_moved = traffic.on_path_ms <= wall.since_ms(from) + LOOK_EVERY_MS;
+            if !has_moved || period.ms() >= LASTS_MS {
+                self.add(route, period, &cause);
+            }
+        }
+    }
+
+    fn follow_failover(&mut self, route: &RouteId, traffic: &Traffic, wall: UnixMs) {
+        let recent = traffic.interruption.as_ref().filter(|interruption| interruption.ended_ms < KEPT_MS);
+        if let Some(interruption) = recent.filter(|_| !self.stops.contains_key(route)) {
+            let period = Period {
+                from: wall.minus_ms(interruption.began_ms),
+                to: wall.minus_ms(interruption.ended_ms),
+            };
+            self.add(route, period, &interruption.cause);
+        }
+    }
+
+    /// A stop and a move can show parts of the same loss.
+    fn add(&mut self, route: &RouteId, period: Period, cause: &str) {
+        let mut own = self.over.iter_mut().filter(|(other, ..)| other == route).map(|(_, known, _)| known);
+        match own.find(|known| known.within(period).is_some()) {
+            Some(known) => *known = Period { from: known.from.min(period.from), to: known.to.max(period.to) },
+            None if period.ms() > 0 => self.over.push((route.clone(), period, cause.to_owned())),
+            None => {}
         }
     }
 
@@ -67,15 +94,16 @@ impl Interruptions {
 mod tests {
     use super::*;
     use arbiter_core::availability::Ledger;
+    use arbiter_core::flow::Interruption;
     use arbiter_core::state::LAST_RELEASED_RULES;
 
-    /// A loss that has begun at 10 s, and was seen for one look.
-    fn after_a_loss(lasted_ms: u64) -> Interruptions {
-        let mut interruptions = Interruptions::default();
-        let stopped = Traffic { flow: Flow::Stopped, for_ms: lasted_ms - 1_000, ..Traffic::default() };
-        let flowing = Traffic { flow: Flow::Flows, ..Traffic::default() };
+    fn flowing() -> Traffic {
+        Traffic { flow: Flow::Flows, on_path_ms: 60_000, ..Traffic::default() }
+    }
 
-        for (traffic, at_ms) in [(stopped, 9_000 + lasted_ms), (flowing, 10_000 + lasted_ms)] {
+    fn after(looks: impl IntoIterator<Item = (Traffic, u64)>) -> Interruptions {
+        let mut interruptions = Interruptions::default();
+        for (traffic, at_ms) in looks {
             interruptions.look(
                 &Flows::from([("private-1".into(), traffic)]),
                 &BTreeSet::new(),
@@ -85,20 +113,50 @@ mod tests {
         interruptions
     }
 
-    #[test]
-    fn a_loss_that_has_lasted_is_recorded_once() {
-        let mut state = ClusterState {
+    /// A loss that has begun at 10 s, and was seen for one look.
+    fn after_a_loss(lasted_ms: u64, has_moved: bool) -> Interruptions {
+        let stopped = Traffic { flow: Flow::Stopped, for_ms: lasted_ms - 1_000, ..flowing() };
+        let back = if has_moved { Traffic { on_path_ms: 0, ..flowing() } } else { flowing() };
+        after([(stopped, 9_000 + lasted_ms), (back, 10_000 + lasted_ms)])
+    }
+
+    fn upgraded() -> ClusterState {
+        ClusterState {
             rules_version: LAST_RELEASED_RULES + 1,
             availability: Some(Ledger::new(UnixMs(0))),
             ..ClusterState::default()
-        };
-        assert_eq!(after_a_loss(LASTS_MS - 1).unrecorded(&state), []);
+        }
+    }
 
-        let interruptions = after_a_loss(7_000);
+    fn periods(interruptions: &Interruptions) -> Vec<[u64; 2]> {
+        let unrecorded = interruptions.unrecorded(&upgraded());
+        unrecorded.iter().map(|outage| [outage.period.from.0, outage.period.to.0]).collect()
+    }
+
+    #[test]
+    fn a_loss_is_recorded_once() {
+        let (mut state, interruptions) = (upgraded(), after_a_loss(7_000, false));
         let [outage] = &interruptions.unrecorded(&state)[..] else { panic!("{interruptions:?}") };
         assert_eq!(outage.period, Period { from: UnixMs(10_000), to: UnixMs(17_000) });
 
         state.availability.as_mut().unwrap().add_outage(outage.period, &outage.routes, "");
         assert_eq!(interruptions.unrecorded(&state), []);
+    }
+
+    #[test]
+    fn a_short_loss_is_an_outage_unless_a_failover_has_ended_it() {
+        assert_eq!(periods(&after_a_loss(2_000, false)), [[10_000, 12_000]]);
+        assert!(periods(&after_a_loss(2_000, true)).is_empty());
+        assert_eq!(periods(&after_a_loss(7_000, true)), [[10_000, 17_000]]);
+    }
+
+    #[test]
+    fn the_wait_for_a_slow_router_is_recorded_once() {
+        let look = |at_ms: u64| {
+            let late =
+                Interruption { began_ms: at_ms - 10_000, ended_ms: at_ms - 13_500, cause: String::new() };
+            (Traffic { interruption: Some(late), ..flowing() }, at_ms)
+        };
+        assert_eq!(periods(&after([15_000, 16_000, 17_000].map(look))), [[10_000, 13_500]]);
     }
 }

@@ -5,6 +5,7 @@ use crate::host::Host;
 use crate::leaderless::Leaderless;
 use crate::leading::Leading;
 use crate::outbox::AskedWaits;
+use crate::recorder::LOOK_EVERY_MS;
 use crate::results::Results;
 use crate::sites::Sites;
 use arbiter_control::Snapshot;
@@ -14,9 +15,6 @@ use arbiter_core::time::MonoMs;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
-
-/// How often a node looks. Times in this crate that count looks are seconds.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// A look that comes this long after the last one shows that the process has stood still. An election takes less.
 const STALL_MS: u64 = 3_000;
@@ -39,7 +37,7 @@ impl Stalls {
 /// Runs until it is dropped. `shown` gets the snapshot of each look, so that other code that needs one each second causes no second plan.
 /// While nothing happens, that is the same one for some seconds.
 pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&Snapshot)) {
-    let mut ticks = tokio::time::interval(LOOK_EVERY);
+    let mut ticks = tokio::time::interval(Duration::from_millis(LOOK_EVERY_MS));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let waits = AskedWaits::default();
     let mut alone = Alone::new(host.kept().await, results.clone(), waits.clone());

@@ -154,18 +154,19 @@ fn ends_a_stop(traffic: &Traffic) -> bool {
 impl Track {
     /// If the traffic has just stopped again, returns the time in which it has flowed.
     fn end_of_flow(&mut self, traffic: &Traffic, wall: UnixMs) -> Option<Period> {
-        let changed = UnixMs(wall.0.saturating_sub(traffic.for_ms));
+        let changed = wall.minus_ms(traffic.for_ms);
         if ends_a_stop(traffic) {
             self.flows_since.get_or_insert(changed);
         }
-        Some(Period { from: self.flows_since.take_if(|_| traffic.flow == Flow::Stopped)?, to: changed })
+        let from = self.flows_since.take_if(|_| traffic.flow == Flow::Stopped)?;
+        (from < changed).then_some(Period { from, to: changed })
     }
 
     /// If the outage ends now, returns when the traffic came back.
     fn look(&mut self, traffic: &Traffic, now: MonoMs, wall: UnixMs) -> Option<UnixMs> {
         self.looks.retain(|(at, _)| now.since_ms(*at) < WINDOW_MS);
         self.stops.retain(|at| now.since_ms(*at) < WINDOW_MS);
-        let changed = UnixMs(wall.0.saturating_sub(traffic.for_ms));
+        let changed = wall.minus_ms(traffic.for_ms);
         let was_stopped = std::mem::replace(&mut self.is_stopped, traffic.flow == Flow::Stopped);
         if self.is_stopped {
             self.stops.extend((!was_stopped).then_some(now));

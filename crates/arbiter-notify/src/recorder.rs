@@ -8,6 +8,9 @@ use arbiter_core::state::OpenIncident;
 use arbiter_core::time::MonoMs;
 use std::collections::BTreeMap;
 
+/// How often a node looks. Times in this crate that count looks are seconds.
+pub(crate) const LOOK_EVERY_MS: u64 = 1_000;
+
 /// A problem is recorded when it has lasted this long, and its end when it has been over for this long. By then its consequences have
 /// shown, and most short faults are over. So people get one message, and not five.
 pub(crate) const LASTS_MS: u64 = 5_000;

@@ -1,6 +1,6 @@
 //! What the users' connection attempts say about each route on the path that it uses. A reply counts whichever gateway delivers it.
 
-use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, NewerReply, Silence};
+use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, Silence};
 use crate::command::Cause;
 use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
 use crate::destination::Destination;
@@ -223,7 +223,7 @@ impl Assessor<'_> {
             is_line_sound: self.paths.get(self.path).is_some_and(Judgement::is_sound),
             awaits_busy_pair: pairs.iter().any(|seen| self.is_awaited(placed, seen)),
             silence: self.silence(placed, &pairs),
-            newer_reply: self.newer_reply(placed, &pairs),
+            has_newer_reply: self.has_newer_reply(placed, &pairs),
             ..Connections::default()
         };
 
@@ -251,22 +251,21 @@ impl Assessor<'_> {
         connections
     }
 
-    fn newer_reply(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> NewerReply {
+    fn has_newer_reply(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> bool {
         let attempted = self.outbound_attempts(placed, pairs);
         let failing_ms = pairs.iter().filter_map(|seen| seen.failing_ms(self.node)).fold(RECENT_MS, u64::min);
 
-        let answered = attempted.iter().filter(|(seen, _)| seen.answered_ms < failing_ms);
-        let replies = answered.map(|(seen, _)| match self.belongs_to(placed, seen) {
-            true => NewerReply::Own,
-            false => NewerReply::MaybeOwn,
-        });
-        replies.max().unwrap_or_default()
+        attempted.iter().any(|(seen, _)| seen.answered_ms < failing_ms && self.belongs_to(placed, seen))
     }
 
     fn silence(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> Option<Silence> {
         let mut attempted = self.outbound_attempts(placed, pairs);
         attempted.retain(|(seen, _)| self.belongs_to(placed, seen));
         let replied_ms = attempted.iter().map(|(seen, _)| seen.answered_ms).min()?;
+        let is_probed =
+            |server: &IpAddr| matches!(server, IpAddr::V4(host) if self.state.policy.is_probed_host(*host));
+        let has_other_server =
+            pairs.iter().any(|seen| !seen.is_inbound && !is_probed(&seen.pair.server.ip()));
 
         let mut failing = Vec::new();
         for (seen, record) in attempted {
@@ -286,11 +285,11 @@ impl Assessor<'_> {
             failing.iter().flat_map(|(seen, ..)| seen.records.values().filter_map(|record| record.lost));
         let first_ms = losses.map(|lost| lost.first).max()?;
         let mut servers: BTreeSet<IpAddr> = failing.iter().map(|(seen, ..)| seen.pair.server.ip()).collect();
-        servers
-            .retain(|server| !matches!(server, IpAddr::V4(host) if self.state.policy.is_probed_host(*host)));
+        servers.retain(|server| !is_probed(server));
 
-        let for_ms = first_ms.min(replied_ms);
-        (!servers.is_empty()).then_some(Silence { failure, servers, for_ms, age_ms: newest.last })
+        // A probed host may just reboot. But if the users have no other server, all their traffic has stopped with it.
+        let counts = !servers.is_empty() || !has_other_server;
+        counts.then_some(Silence { failure, servers, for_ms: first_ms.min(replied_ms), age_ms: newest.last })
     }
 
     /// The pairs whose clients have last tried this gateway, since the route has come.

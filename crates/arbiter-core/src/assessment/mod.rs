@@ -26,6 +26,6 @@ mod whole_path;
 pub(crate) use assess::assess;
 pub(crate) use result::FIRST_RESULTS_MS;
 pub use result::{
-    Answered, Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, NewerReply, Place, Proof,
-    Replies, Silence, Source, Suspicion,
+    Answered, Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Replies,
+    Silence, Source, Suspicion,
 };

@@ -234,7 +234,8 @@ pub struct Connections {
     pub had_replies: bool,
     /// One has had no reply.
     pub has_losses: bool,
-    pub newer_reply: NewerReply,
+    /// One that can't have been that of another route has had a reply since the last loss has begun.
+    pub has_newer_reply: bool,
     /// They go on, and none has shown a packet from the site since the route came. A gateway whose node is silent may deliver those.
     pub lack_return_traffic: bool,
     /// A pair that was in use just before the route's trial has yet to be answered here.
@@ -247,16 +248,6 @@ pub struct Connections {
     pub is_line_sound: bool,
     pub asymmetry: Option<Asymmetry>,
     pub silence: Option<Silence>,
-}
-
-/// Whether any attempt has had a reply since the last loss has begun.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NewerReply {
-    #[default]
-    None,
-    /// Without `subnets`, it may be that of another route on the same path.
-    MaybeOwn,
-    Own,
 }
 
 /// The clients of a route keep trying servers that have replied before, and no server replies any more.

@@ -23,7 +23,10 @@ const GAP_MS: u64 = 120_000;
 /// Routes that change within this time share a record. A node looks at the traffic once a second.
 const TOGETHER_MS: u64 = 1_000;
 
-/// An outage, or a failover. The period of a failover is a moment.
+/// A failover that takes longer has an outage of its own, unless a detour has carried the traffic meanwhile.
+const FAILOVER_MS_MAX: u64 = 5_000;
+
+/// An outage, or a failover. A failover lasts from the failure of a `Down` path until the route has moved. Any other one is a moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disruption {
     pub period: Period,
@@ -208,15 +211,25 @@ impl Ledger {
         self.records().gaps.push(Disruption::new(period, routes, ""));
     }
 
-    /// The routes of one entry with one cause share a record.
-    pub fn add_failover(&mut self, route: &RouteId, at: UnixMs, cause: &str) {
-        let new = Disruption::new(Period { from: at, to: at }, BTreeSet::from([route.clone()]), cause);
+    /// The routes of one entry with one cause share a record. `down_ms`: for how long their path has lost all packets.
+    pub fn add_failover(&mut self, route: &RouteId, at: UnixMs, down_ms: u64, cause: &str) {
+        let from = if down_ms < FAILOVER_MS_MAX { at.minus_ms(down_ms) } else { at };
+        let new = Disruption::new(Period { from, to: at }, BTreeSet::from([route.clone()]), cause);
         let failovers = &mut self.records().failovers;
 
-        let mut of_entry = failovers.records.iter_mut().rev().take_while(|it| it.period == new.period);
-        match of_entry.find(|it| it.cause == new.cause) {
+        let mut of_entry = failovers.records.iter_mut().rev().take_while(|it| it.period.to == at);
+        match of_entry.find(|it| it.period == new.period && it.cause == new.cause) {
             Some(same) => same.routes.extend(new.routes),
             None => failovers.push(new),
+        }
+    }
+
+    /// The provider has confirmed the newest failover of this route.
+    pub fn end_failover(&mut self, route: &RouteId, at: UnixMs) {
+        let newest_first = self.records().failovers.records.iter_mut().rev();
+        let mut recent = newest_first.take_while(|it| at.since_ms(it.period.to) < FAILOVER_MS_MAX);
+        if let Some(failover) = recent.find(|it| it.routes.contains(route)).filter(|it| it.period.ms() > 0) {
+            failover.period.to = failover.period.to.max(at);
         }
     }
 

@@ -26,6 +26,7 @@ pub struct RouteAvailability {
     pub watched_ms: u64,
     /// For how long it has not, because it had no leader, or its forwarded probes could not tell.
     pub unwatched_ms: u64,
+    /// In outages and failovers.
     pub stopped_ms: u64,
     pub longest_ms: u64,
     pub outages: usize,
@@ -35,7 +36,7 @@ pub struct RouteAvailability {
 }
 
 impl RouteAvailability {
-    /// In millionths, rounded down: only a route without any outage has a million.
+    /// In millionths, rounded down: only a route without any interruption has a million.
     pub fn available_ppm(&self) -> Option<u64> {
         let available_ms = u128::from(self.watched_ms.saturating_sub(self.stopped_ms));
         u64::try_from((available_ms * 1_000_000).checked_div(self.watched_ms.into())?).ok()
@@ -60,8 +61,8 @@ impl Ledger {
             let life = recorded.within(Period { from: added, to: now })?;
             let stops = stops.get(&route.id).map_or(&[][..], Vec::as_slice);
             let gaps = self.gaps_of(&route.id, now);
-            let counted =
-                availability(&route.id, life, stops, &gaps, moves.get(&route.id).map_or(0, Vec::len));
+            let moves = moves.get(&route.id).map_or(&[][..], Vec::as_slice);
+            let counted = availability(&route.id, life, stops, &gaps, moves);
             Some(RouteAvailability { is_measured: targets.covers(policy, &route.id), ..counted })
         });
         Summary {
@@ -122,10 +123,11 @@ fn availability(
     life: Period,
     stops: &[Period],
     gaps: &[Period],
-    failovers: usize,
+    failovers: &[Period],
 ) -> RouteAvailability {
     let total_ms = |periods: &[Period]| periods.iter().map(|it| it.ms()).sum::<u64>();
-    let stops = Period::union(stops.iter().filter_map(|it| it.within(life)));
+    let outages = Period::union(stops.iter().filter_map(|it| it.within(life)));
+    let stops = Period::union(outages.iter().chain(failovers).filter_map(|it| it.within(life)));
     let stops_and_gaps = Period::union(gaps.iter().chain(&stops).filter_map(|it| it.within(life)));
 
     let stopped_ms = total_ms(&stops);
@@ -136,8 +138,8 @@ fn availability(
         unwatched_ms,
         stopped_ms,
         longest_ms: stops.iter().map(|it| it.ms()).max().unwrap_or(0),
-        outages: stops.len(),
-        failovers,
+        outages: outages.len(),
+        failovers: failovers.len(),
         is_measured: false,
     }
 }

@@ -118,3 +118,16 @@ fn a_route_keeps_its_past_through_a_typo_and_its_rollback() {
     ledger.follow_policy(&wrong, &right, at(150));
     assert_eq!(figures(&all(&ledger, &right))[0], (0, 0, 100));
 }
+
+#[test]
+fn a_failover_counts_from_the_first_loss_to_the_end_of_its_call() {
+    let mut ledger = ledger(100..=200);
+    for (route, down_ms) in [("private-1", 200), ("private-2", 3_600_000)] {
+        ledger.add_failover(&route.into(), at(150), down_ms, "tunnel-1 was Down");
+        ledger.end_failover(&route.into(), at(150).plus_ms(150));
+    }
+
+    let routes = all(&ledger, &policy()).routes;
+    let figures: Vec<_> = routes.iter().map(|it| (it.stopped_ms, it.outages, it.failovers)).collect();
+    assert_eq!(figures, [(350, 0, 1), (0, 0, 1)], "only an outage can tell what so long a time has cost");
+}

@@ -7,6 +7,7 @@
 //! ```
 
 mod dates;
+mod flight;
 mod place;
 mod round_trip;
 mod say;
@@ -20,5 +21,5 @@ mod whole_way;
 pub use say::{
     Seen, alarms, asymmetric_routing, evidence, instead, sentence, stopped_alarm, ways_back_broken,
 };
-pub use traffic::{Flow, FlowInputs, Flows, Traffic, WayBack};
+pub use traffic::{Flow, FlowInputs, Flows, Interruption, Traffic, WayBack};
 pub use watch::Watch;

@@ -1,7 +1,10 @@
 //! What the forwarded probes and the users' connections show of a route's traffic. Both go to the site and back.
 
+use super::dates::Stay;
 use super::{Flow, Traffic};
-use crate::assessment::{Assessment, Assessments, Fault, Gap, Place, Proof, Replies, Silence, Source};
+use crate::assessment::{
+    Assessment, Assessments, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Replies, Silence, Source,
+};
 use crate::forwarded::Loss;
 use crate::ids::RouteId;
 
@@ -15,12 +18,29 @@ pub(super) struct RoundTrip<'a> {
     silence: Option<&'a Silence>,
     /// The same, if the servers can't be its cause.
     wide_silence: Option<&'a Silence>,
+    /// The host's replies have ceased with the failure of the path that the route has left.
+    has_fled_in_vain: bool,
+    /// The age of a host's replies that another gateway has delivered since the route came, while its own probes await their turn.
+    relayed_ms: Option<u64>,
 }
 
 impl<'a> RoundTrip<'a> {
-    pub fn of(assessed: &'a Assessments, route: &RouteId) -> Self {
+    pub fn of(assessed: &'a Assessments, route: &RouteId, stay: Option<&Stay>) -> Self {
+        let probes = assessed.routes.get(route);
+        let is_of_standby = matches!(
+            probes,
+            Some(
+                Assessment::Passes(Proof { reaches_host: false, in_use_age_ms: None, .. })
+                    | Assessment::Unmeasured(Gap::NoReply { is_in_use: false })
+            )
+        );
+        let relayed = assessed.answered.get(route).filter(|answered| answered.replies == Replies::Relayed);
+        let is_since_arrival = |age_ms: &u64| is_of_standby && stay.is_some_and(|stay| *age_ms < stay.for_ms);
+
         Self {
-            probes: assessed.routes.get(route),
+            probes,
+            has_fled_in_vain: stay.is_some_and(|stay| stay.lacks_replies),
+            relayed_ms: relayed.map(|answered| answered.age_ms).filter(is_since_arrival),
             changed_ms: assessed.changed_ms.get(route).copied().unwrap_or(0),
             is_partial: assessed.replies(route) == Some(Replies::Partial),
             silence: assessed.connections.get(route).and_then(|connections| connections.silence.as_ref()),
@@ -29,13 +49,19 @@ impl<'a> RoundTrip<'a> {
     }
 
     pub fn reaches_host(&self) -> bool {
-        self.probes.is_some_and(Assessment::reaches_host)
+        self.probes.is_some_and(Assessment::reaches_host) || self.relayed_ms.is_some()
     }
 
     /// `None` if they raise no doubt.
     pub fn finding(&self) -> Option<Traffic> {
         match self.probes {
             Some(Assessment::Fails(fault)) if fault.source != Source::LinkPings => Some(self.of_fault(fault)),
+            Some(Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }))
+                if self.has_fled_in_vain && !self.is_partial =>
+            {
+                let evidence = format!("{host} has not answered its forwarded probes since the failover");
+                Some(Traffic { flow: Flow::Stopped, ..self.unconfirmed(evidence) })
+            }
             Some(Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) })) => {
                 Some(self.confirmed_by_users(format!("{host} no longer answers its forwarded probes")))
             }
@@ -54,18 +80,25 @@ impl<'a> RoundTrip<'a> {
     fn proof_ms(&self) -> Option<u64> {
         match self.probes? {
             Assessment::Passes(Proof { reaches_host: true, in_use_age_ms, .. }) => *in_use_age_ms,
-            _ => None,
+            _ => self.relayed_ms,
         }
     }
 
     /// Traffic flows since the replies have come back. Those of the router prove no flow, but they too end a loss.
     pub fn dated(&self, traffic: Traffic) -> Traffic {
         match self.probes {
+            _ if traffic.flow.passes() && self.relayed_ms.is_some() => {
+                Traffic { measured_ms: self.relayed_ms, ..traffic }
+            }
             Some(Assessment::Passes(proof))
                 if traffic.flow.passes() && (proof.reaches_host || proof.in_use_age_ms.is_some()) =>
             {
+                // A path that has just come up has no older result, so its replies have come back at some time before the first one.
+                let is_first = traffic.for_ms < FIRST_RESULTS_MS;
+                let back_ms =
+                    if is_first { self.changed_ms.midpoint(traffic.for_ms) } else { self.changed_ms };
                 Traffic {
-                    for_ms: traffic.for_ms.min(self.changed_ms),
+                    for_ms: traffic.for_ms.min(back_ms),
                     measured_ms: Some(self.proof_ms().unwrap_or(self.changed_ms)),
                     ..traffic
                 }
@@ -75,7 +108,7 @@ impl<'a> RoundTrip<'a> {
     }
 
     fn of_fault(&self, fault: &Fault) -> Traffic {
-        if fault.place == Place::Site && self.silence.is_none() {
+        if fault.place == Place::Site && self.silence.is_none() && !self.has_fled_in_vain {
             // An outage does not end because its users have given up.
             let evidence = format!("{fault}, but no connection is known to have failed");
             return Traffic { is_blind: true, ..self.unconfirmed(evidence) };

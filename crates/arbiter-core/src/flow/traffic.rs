@@ -51,6 +51,8 @@ pub struct Traffic {
     pub evidence: String,
     /// The path to which the route sends it.
     pub path: Option<PathId>,
+    /// The minimum time for which it has done so.
+    pub on_path_ms: u64,
     /// The gateway of that path sends it through another gateway.
     pub is_detour: bool,
     /// It is stopped only for new connections, or for large packets.
@@ -64,6 +66,16 @@ pub struct Traffic {
     pub way_back: WayBack,
     /// The other path through which its connections are answered.
     pub returns_through: Option<PathId>,
+    /// What its last move has ended, if that was more than the moment of a failover.
+    pub interruption: Option<Interruption>,
+}
+
+/// A loss that is over. Its times are ages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Interruption {
+    pub began_ms: u64,
+    pub ended_ms: u64,
+    pub cause: String,
 }
 
 impl Traffic {

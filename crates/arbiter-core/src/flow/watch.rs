@@ -5,6 +5,7 @@ use super::place::{Calls, Place};
 use super::way::Ways;
 use super::whole_way::WholeWays;
 use super::{Flow, FlowInputs, Flows, Traffic};
+use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::forwarded::Targets;
 use crate::ids::{PathId, RouteId};
@@ -13,7 +14,8 @@ use crate::policy::{Policy, Route, Target};
 use crate::route_table::say_missing;
 use crate::state::Assignment;
 use crate::time::{HumanMs, MonoMs};
-use crate::verdict::Judgement;
+use crate::verdict::route::may_forward_unseen;
+use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -52,7 +54,13 @@ impl Watched {
 impl Watch {
     pub fn look(&mut self, inputs: &FlowInputs<'_>, now: MonoMs) -> Flows {
         let policy = &inputs.state.policy;
-        let (mut before, ways) = (self.take_routes(policy), Ways::new(inputs));
+        let mut before = self.take_routes(policy);
+        let stays = policy.routes.iter().filter_map(|route| {
+            let mut stay = before.get_mut(&route.id)?.dates.stay(|path| is_heard(inputs, path), now)?;
+            stay.lacks_replies = stay.lacks_replies && !may_have_unseen_replies(inputs, route);
+            Some((route.id.clone(), stay))
+        });
+        let ways = Ways::new(inputs, stays.collect());
         let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(inputs));
         let mut flows = Flows::new();
         // Addresses come first, so their places are known when their routes need them.
@@ -84,7 +92,12 @@ impl Watch {
             let is_unmeasured = self.probed.contains(&route.id)
                 && (traffic.flow == Flow::Unknown || traffic.flow.passes() && !traffic.is_measured(route));
             let mut dates = before.map_or_else(|| Dates::first(&traffic, now), |before| before.dates);
-            dates.follow(&mut traffic, is_unmeasured, Look { now, route: &route.id, paths: inputs.paths });
+            let has_failed_over = has_failed_over(inputs, route);
+            dates.follow(
+                &mut traffic,
+                is_unmeasured,
+                Look { now, route: &route.id, has_failed_over, paths: inputs.paths },
+            );
 
             let watched = Watched { calls, dates, stopped_on };
             self.routes.insert(route.id.clone(), watched);
@@ -118,6 +131,23 @@ impl Watch {
             self.down.insert(id.clone(), since);
         }
     }
+}
+
+fn has_failed_over(inputs: &FlowInputs<'_>, route: &Route) -> bool {
+    let decides = inputs.state.policy.moves_with(route).unwrap_or(route);
+    inputs.state.assignments.get(&decides.id).is_some_and(|last| last.cause == Some(Cause::Failover))
+}
+
+fn is_heard(inputs: &FlowInputs<'_>, path: &PathId) -> bool {
+    let policy = &inputs.state.policy;
+    policy.node_of_path(path).is_none_or(|node| freshness(policy, inputs.evidence, node) == Freshness::Fresh)
+}
+
+/// A gateway that is only cut off looks like a dead one, and still delivers the replies.
+fn may_have_unseen_replies(inputs: &FlowInputs<'_>, route: &Route) -> bool {
+    let policy = &inputs.state.policy;
+    let mut nodes = route.paths.iter().filter_map(|path| policy.node_of_path(path));
+    nodes.any(|node| may_forward_unseen(policy, inputs.evidence, node))
 }
 
 /// For how long the node on the gateway of a path has been heard without a gap.

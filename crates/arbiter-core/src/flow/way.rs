@@ -1,5 +1,6 @@
 //! Turns the assessment of a path into the state of a route's traffic, and into words.
 
+use super::dates::Stay;
 use super::round_trip::RoundTrip;
 use super::{Flow, FlowInputs, Traffic, WayBack};
 use crate::assessment::directions::{Detour, Directions, NotForwarding, Outbound, ReturnRisk};
@@ -12,12 +13,13 @@ use std::collections::BTreeMap;
 pub(super) struct Ways<'a> {
     paths: &'a BTreeMap<PathId, Judgement>,
     directions: Directions<'a>,
+    stays: BTreeMap<RouteId, Stay>,
 }
 
 impl<'a> Ways<'a> {
-    pub fn new(inputs: &FlowInputs<'a>) -> Self {
+    pub fn new(inputs: &FlowInputs<'a>, stays: BTreeMap<RouteId, Stay>) -> Self {
         let FlowInputs { state, evidence, paths, reports, .. } = *inputs;
-        Self { paths, directions: Directions::new(state, evidence, paths, reports) }
+        Self { paths, directions: Directions::new(state, evidence, paths, reports), stays }
     }
 
     /// `addresses`: the interface that has each address, as far as this is known.
@@ -45,8 +47,11 @@ impl<'a> Ways<'a> {
         path: &PathId,
         judged: &Judgement,
     ) -> Traffic {
-        let risk = self.directions.return_risk(route, path);
-        let round_trip = RoundTrip::of(&judged.assessed, &route.id);
+        let stay = self.stays.get(&route.id).filter(|stay| stay.path == *path);
+        let round_trip = RoundTrip::of(&judged.assessed, &route.id, stay);
+        let is_refuted =
+            |risk: &ReturnRisk<'_>| *risk == ReturnRisk::NoReplySinceFailover && round_trip.reaches_host();
+        let risk = self.directions.return_risk(route, path).filter(|risk| !is_refuted(risk));
 
         let returning = risk.map(|risk| Traffic { for_ms: outbound.for_ms, ..of_return_risk(risk, path) });
         let findings = round_trip.finding().into_iter().chain(returning);

@@ -1,10 +1,12 @@
 //! How the probes of routes correct what places and paths show.
 
 use super::{Flow, FlowInputs, Traffic, WayBack};
+use crate::assessment::Replies;
 use crate::evidence::Verdict;
-use crate::ids::RouteId;
+use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route};
+use crate::verdict::Judgement;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better, probed};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +18,7 @@ pub(super) struct WholeWays<'a> {
     of_destinations: BTreeMap<&'a str, Said<'a>>,
     /// The routes whose probes may have lost only their host.
     unconfirmed: BTreeSet<&'a RouteId>,
+    paths: &'a BTreeMap<PathId, Judgement>,
 }
 
 impl<'a> WholeWays<'a> {
@@ -30,7 +33,13 @@ impl<'a> WholeWays<'a> {
             let known = of_destinations.entry(route.destination()).or_insert(said);
             *known = better(*known, said);
         }
-        Self { of_routes, of_destinations, unconfirmed }
+        Self { of_routes, of_destinations, unconfirmed, paths: inputs.paths }
+    }
+
+    /// A route's own probe has one kind of packet, so its replies refute no loss of the others.
+    fn loses_some_kinds(&self, route: &Route, traffic: &Traffic) -> bool {
+        let judged = traffic.path.as_ref().and_then(|path| self.paths.get(path));
+        judged.is_some_and(|judged| judged.assessed.replies(&route.id) == Some(Replies::Partial))
     }
 
     /// `traffic`: what the route's place and its path show.
@@ -54,6 +63,7 @@ impl<'a> WholeWays<'a> {
             (Verdict::Down, true) => (Flow::Stopped, "gets no answer through this route"),
             (Verdict::Down, false) if has_newer_proof => return traffic,
             (Verdict::Down, false) => (Flow::Unknown, "gets no answer from the site"),
+            (Verdict::Up, true) if self.loses_some_kinds(route, &traffic) => return traffic,
             (Verdict::Up, true) if traffic.flow == Flow::Unknown => {
                 (Flow::Flows, "is answered through this route")
             }

@@ -1,6 +1,6 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::assessment::{Assessment, Fault, NewerReply, Replies};
+use crate::assessment::{Assessment, Fault, Replies};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
@@ -189,7 +189,7 @@ impl Plan {
             None => {
                 let users = assessed(used).and_then(|assessed| assessed.connections.get(route));
                 let lacks_replies = users.is_some_and(|users| {
-                    users.lack_return_traffic || users.has_losses && users.newer_reply != NewerReply::Own
+                    users.lack_return_traffic || users.has_losses && !users.has_newer_reply
                 });
                 (self.groups.is_untold(route) || other.gateway.is_none()) && (has_none || lacks_replies)
             }

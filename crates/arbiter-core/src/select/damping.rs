@@ -48,7 +48,7 @@ impl<'a> Subject<'a> {
     }
 
     /// Whether the route is on its path because another one has failed.
-    fn has_failed_over(&self) -> bool {
+    pub fn has_failed_over(&self) -> bool {
         self.assignment()
             .is_some_and(|last| matches!(last.cause, Some(Cause::Failover | Cause::UnknownGrace)))
     }

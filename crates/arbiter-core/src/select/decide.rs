@@ -297,6 +297,12 @@ impl<'a> Selector<'a> {
             _ => remarks.extend(self.say_followed()),
         }
         remarks.extend(here.judgement.why_bad().cloned());
+
+        let may_rejoin = self.subject.group.site == Site::Untold && self.subject.has_failed_over();
+        let recovering = holds.iter().find(|(_, hold)| matches!(hold, Hold::Recovering { .. }));
+        if let Some((home, _)) = recovering.filter(|_| may_rejoin && here.replies.is_some()) {
+            remarks.push(format!("it returns sooner if the site begins to reply through {home}"));
+        }
         remarks
     }
 }

@@ -325,6 +325,9 @@ impl ClusterState {
                     self.unsettled.retain(|_, other| !other.intent.action.same_after(&action));
                 }
                 self.call_ended(*id, &action, Some(outcome));
+                if *outcome == Outcome::Done {
+                    self.count_arrival(wall_ms, &action);
+                }
                 let ended = Event::Ended { id: *id, action, outcome: outcome.clone(), repeats: 0 };
                 self.remember(at, wall_ms, ended);
             }

@@ -3,9 +3,10 @@
 use super::{ClusterState, OpenIncident};
 use crate::availability::{Disruption, Ledger, Period, Summary};
 use crate::check;
-use crate::command::{Cause, IncidentRecord, Intent, is_traffic};
-use crate::evidence::Evidence;
+use crate::command::{Action, Cause, IncidentRecord, Intent, is_traffic};
+use crate::evidence::{Evidence, Verdict};
 use crate::ids::{PathId, RouteId};
+use crate::policy::{Policy, ProbeRole, Subject};
 use crate::time::UnixMs;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,10 +82,41 @@ impl ClusterState {
             Cause::Rescue => "was Up, and carried no traffic",
             _ => return,
         };
+        // The last release records only a moment.
+        let down_ms = down_ms(&self.policy, evidence, from).filter(|_| self.takes_new_entries());
         if let Some(ledger) = &mut self.availability {
-            ledger.add_failover(route, wall_ms, &format!("{from} {fault}"));
+            ledger.add_failover(route, wall_ms, down_ms.unwrap_or(0), &format!("{from} {fault}"));
         }
     }
+
+    /// The provider has confirmed a call.
+    pub(super) fn count_arrival(&mut self, wall_ms: UnixMs, action: &Action) {
+        let Action::SetRoute { route, .. } = action else { return };
+        let has_failed_over =
+            self.assignments.get(route).is_some_and(|last| last.cause == Some(Cause::Failover));
+        if let Some(ledger) = self.availability.as_mut().filter(|_| has_failed_over) {
+            ledger.end_failover(route, wall_ms);
+        }
+    }
+}
+
+/// For how long the probes of a path or of its gateway have been lost, with the time that they need to notice it. `None` if none is `Down`.
+fn down_ms(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<u64> {
+    let lost_ms = |subject: Subject| {
+        let required =
+            policy.probes.iter().filter(|it| it.subject == subject && it.role == ProbeRole::Required);
+        let observed = required.flat_map(|probe| evidence.nodes.values().map(move |node| (probe, node)));
+        let lost = observed.filter_map(|(probe, node)| {
+            let fact =
+                node.probes.get(&probe.id).filter(|fact| fact.state == Verdict::Down && !fact.unproven)?;
+            let notices_ms = probe.interval_ms.saturating_mul(probe.fall.into());
+            Some(fact.for_ms.saturating_add(node.age_ms?).saturating_add(notices_ms))
+        });
+        lost.min()
+    };
+
+    let gateway = policy.path(path)?.gateway.clone();
+    lost_ms(Subject::Path(path.clone())).or_else(|| lost_ms(Subject::Gateway(gateway?)))
 }
 
 /// The routes in the outages of the other sites.

@@ -28,7 +28,7 @@ fn lay_out(report: &AvailabilityReply, listed: usize) -> Page {
             "",
             [Span::new(
                 Style::Faint,
-                "an outage lasts five seconds or more; a faster failover is only counted; UNWATCHED time may hide outages",
+                "STOPPED is the time of all outages and failovers; UNWATCHED time may hide outages",
             )],
         );
         if let Some(until) = report.failovers_forgotten_wall_ms {

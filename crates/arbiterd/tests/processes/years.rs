@@ -82,6 +82,7 @@ async fn the_report_and_the_page_know_an_outage_after_a_restart_of_all_nodes() {
     assert_eq!(report["outages"][0]["wall_ms"], began["wall_ms"], "{report:#}");
     assert!(began["cause"].as_str().unwrap().contains("tunnel-2"), "{report:#}");
     assert!(report["failovers"][0]["cause"].as_str().unwrap().contains("tunnel-1"), "{report:#}");
+    assert!(report["failovers"][0]["lasted_ms"].as_u64().is_some_and(|ms| ms > 0), "{report:#}");
     assert!(report["routes"][0]["available_ppm"].as_u64().unwrap() < 1_000_000, "{report:#}");
 
     let (_, page) = asked(&cluster, ONE, "/").await.unwrap();

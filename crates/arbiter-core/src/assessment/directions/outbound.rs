@@ -1,7 +1,7 @@
 //! The direction from the subnet to the site.
 
 use super::{Directions, NotForwarding};
-use crate::assessment::{Assessment, Failure, NewerReply};
+use crate::assessment::{Assessment, Failure};
 use crate::evidence::{Ending, Verdict};
 use crate::ids::{GatewayId, PathId, ProbeId, RouteId};
 use crate::policy::{Path, ProbeKind, ProbeRole, Route, Target};
@@ -31,7 +31,7 @@ pub(crate) enum Outbound<'a> {
     },
     ConnectionsFail {
         failure: Failure,
-        /// A probe of this route gets replies, or another connection that may be its own has had one since.
+        /// A probe of this route gets replies, or another one of its connections has had one since.
         others_pass: bool,
     },
     FullLine,
@@ -151,7 +151,6 @@ fn failing_connections<'a>(route: &Route, judged: &Judgement) -> Option<Outbound
     let connections = judged.assessed.connections.get(&route.id)?;
     let reaches_host = judged.assessed.routes.get(&route.id).is_some_and(Assessment::reaches_host);
 
-    let others_pass =
-        reaches_host || connections.newer_reply != NewerReply::None && connections.silence.is_none();
+    let others_pass = reaches_host || connections.has_newer_reply && connections.silence.is_none();
     Some(Outbound::ConnectionsFail { failure: connections.failure()?, others_pass })
 }

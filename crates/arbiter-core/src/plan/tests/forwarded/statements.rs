@@ -3,10 +3,10 @@
 use super::network::HOST;
 use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
 use crate::command::Cause;
-use crate::fixture::{a_route, gateway, route};
-use crate::flow::{Flow, Traffic, Watch};
+use crate::fixture::{a_route, gateway, route, tunnel};
+use crate::flow::{Flow, Traffic, Watch, WayBack};
 use crate::forwarded::{Packet, Role, Stage, TICK_MS};
-use crate::plan::tests::trials::drain;
+use crate::plan::tests::trials::{acts, drain};
 use crate::rules::proves;
 use std::sync::Arc;
 
@@ -147,4 +147,103 @@ fn the_time_without_any_measurement_is_known() {
     let is_dead = |hop: &Hop| hop.is_for_host && hop.stage == Stage::Returned;
     let unmeasured_ms = watched(&mut network, &mut watch, STEADY_MS, is_dead).unmeasured_ms;
     assert!(unmeasured_ms.is_some_and(|ms| ms.abs_diff(STEADY_MS) <= ERROR_MS), "{unmeasured_ms:?}");
+}
+
+/// Cuts the first tunnel of an idle site, whose router follows after some time. Returns the last look before it does, and one after that.
+fn cut_until_followed(mut network: Network, watch: &mut Watch, follows_after_ms: u64) -> [Traffic; 2] {
+    let cut = network.now;
+    network.is_first_tunnel_cut = true;
+
+    [(1, follows_after_ms), (2, SHOWN_MS)].map(|(gateway, for_ms)| {
+        network.preferred = Some(gateway);
+        let mut traffic = Traffic::default();
+        for _ in 0..for_ms / TICK_MS {
+            network.run(TICK_MS, |hop| hop.gateway == 1);
+            let seen = network.seen(&network.cluster).tunnel_down(1, network.now.since_ms(cut));
+            traffic = network.look(watch, &seen)[&route(1)].clone();
+        }
+        traffic
+    })
+}
+
+#[test]
+fn a_cut_costs_a_route_the_time_until_its_site_follows() {
+    proves("forwarded.dates");
+    for (follows_after_ms, is_confirmed) in [(3_000, false), (SHOWN_MS, true)] {
+        let (mut network, mut watch) = (Network { is_untold: true, ..Network::steady() }, Watch::default());
+        watched(&mut network, &mut watch, SHOWN_MS, |_| false);
+
+        let [waiting, back] = cut_until_followed(network, &mut watch, follows_after_ms);
+        assert_eq!(waiting.flow == Flow::Stopped, is_confirmed, "{waiting:?}");
+
+        let interruption = back.interruption.expect("the replies have come late");
+        let lasted_ms = interruption.began_ms - interruption.ended_ms;
+        assert!(lasted_ms.abs_diff(follows_after_ms) <= ERROR_MS, "{interruption:?}");
+    }
+}
+
+#[test]
+fn a_site_that_follows_at_once_adds_nothing_to_a_failover() {
+    let (mut network, mut watch) = (Network::steady(), Watch::default());
+    watched(&mut network, &mut watch, SHOWN_MS, |_| false);
+
+    let [_, back] = cut_until_followed(network, &mut watch, 0);
+    assert_eq!((back.flow, back.interruption), (Flow::Flows, None));
+}
+
+#[test]
+fn a_host_that_was_silent_before_a_cut_shows_no_outage_after_it() {
+    let (mut network, mut watch) = (Network { is_untold: true, ..Network::steady() }, Watch::default());
+    watched(&mut network, &mut watch, SHOWN_MS, |_| false);
+    watched(&mut network, &mut watch, STEADY_MS, |hop| hop.is_for_host && hop.stage == Stage::Returned);
+
+    let [waiting, _] = cut_until_followed(network, &mut watch, SHOWN_MS);
+    assert_eq!(waiting.flow, Flow::Unknown);
+}
+
+#[test]
+fn a_silent_host_stops_the_traffic_of_users_who_have_no_other_server() {
+    let mut network = Network::steady();
+    network.measure_for(SHOWN_MS, |hop| hop.is_for_host && hop.stage == Stage::Returned);
+
+    for (has_other_server, flow) in [(false, Flow::Stopped), (true, Flow::Unknown)] {
+        let mut seen = network.seen(&network.cluster);
+        lose_connections(&mut seen);
+        let records = &mut seen.node(1).connections.records;
+        records.truncate(1 + usize::from(has_other_server));
+        records[0].pair.server.set_ip(HOST.into());
+        for idle in &mut records[1..] {
+            (idle.attempted, idle.lost) = (idle.answered, None);
+        }
+
+        assert_eq!(network.flows(&seen)[&route(1)].flow, flow, "{has_other_server}");
+    }
+}
+
+#[test]
+fn a_loss_of_large_packets_on_every_path_is_unmeasured_from_its_beginning() {
+    let (mut network, mut watch) = (Network::steady(), Watch::default());
+    watched(&mut network, &mut watch, SHOWN_MS, |_| false);
+
+    let is_too_large = |hop: &Hop| hop.packet == Packet::FullSize && hop.stage == Stage::Returned;
+    let traffic = watched(&mut network, &mut watch, STEADY_MS, is_too_large);
+    assert_eq!(traffic.way_back, WayBack::Unchecked);
+    assert!(traffic.unmeasured_ms.is_some_and(|ms| ms.abs_diff(STEADY_MS) <= ERROR_MS), "{traffic:?}");
+}
+
+#[test]
+fn replies_that_a_silent_gateway_may_deliver_are_not_missed() {
+    let (mut network, mut watch) = (Network { preferred: Some(1), ..Network::steady() }, Watch::default());
+    let mut traffic = Traffic::default();
+    network.look(&mut watch, &network.seen(&network.cluster));
+
+    for silent_ms in (1_000..2 * SHOWN_MS).step_by(TICK_MS as usize) {
+        network.measure(&|_| false);
+        let mut cluster = network.cluster.clone();
+        acts(&mut cluster, |cluster| network.seen(cluster).dead(1, silent_ms));
+        network.cluster = cluster;
+        traffic =
+            network.look(&mut watch, &network.seen(&network.cluster).dead(1, silent_ms))[&route(1)].clone();
+    }
+    assert_eq!((traffic.path, traffic.flow), (Some(tunnel(2)), Flow::Unknown));
 }
