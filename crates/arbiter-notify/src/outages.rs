@@ -1,6 +1,7 @@
 //! When the stopped traffic of one site is worth waking somebody, and when that is over. Every node keeps track, so that it can take over at any time.
 
 use crate::interruptions::Interruptions;
+use crate::recorder::LASTS_MS;
 use arbiter_core::availability::Period;
 use arbiter_core::command::Incident;
 use arbiter_core::flow::{Flow, Flows, Traffic};
@@ -173,7 +174,10 @@ impl Track {
             let began = self.looks.back().filter(|_| was_stopped).map_or(changed, |(_, began)| *began);
             self.looks.push_back((now, began));
             self.evidence = Some(traffic.evidence.clone());
-            let first = self.looks.front().filter(|_| self.looks.len() >= LOOKS);
+
+            // Probes confirm a loss late, and then know its age. A single look may meet a process that has just started.
+            let has_lasted = was_stopped && traffic.measured_ms.is_some() && traffic.for_ms >= LASTS_MS;
+            let first = self.looks.front().filter(|_| self.looks.len() >= LOOKS || has_lasted);
             self.out_since = self.out_since.or(first.map(|(_, began)| *began));
         }
 
@@ -227,6 +231,18 @@ mod tests {
             changes(200, |second| stopped_if(second < 45 || (80..120).contains(&second))),
             [5, 50, 85, 125]
         );
+    }
+
+    #[test]
+    fn a_loss_that_probes_confirm_late_is_an_outage_by_its_age() {
+        let confirmed_at = |first: u64| {
+            move |second: u64| match second {
+                _ if !(first..19).contains(&second) => stopped_if(false),
+                _ => Traffic { for_ms: (second - 10) * 1_000, measured_ms: Some(0), ..stopped_if(true) },
+            }
+        };
+        assert_eq!(changes(100, confirmed_at(16)), [17, 24]);
+        assert_eq!(changes(100, confirmed_at(13)), [15, 24]);
     }
 
     #[test]

@@ -165,7 +165,14 @@ impl Preflight {
         let asking = Some(v1::Asking { stale: true, forwarded: true });
         let request = v1::DoctorRequest { asking, own: true };
         let mut client = self.peers.patient_client(node).map_err(|status| status.message().to_owned())?;
-        let reply = client.doctor(request).await.map_err(|status| forward::peer_error(&status))?;
+        let reply = match client.doctor(request).await {
+            // An idle connection learns only by this request that its peer has rebooted.
+            Err(status) if matches!(status.code(), tonic::Code::Unknown | tonic::Code::Internal) => {
+                client.doctor(request).await
+            }
+            reply => reply,
+        };
+        let reply = reply.map_err(|status| forward::peer_error(&status))?;
         let alarms = reply.into_inner().findings.into_iter().filter_map(|finding| finding.alarm);
         Ok(alarms.map(from_wire).collect())
     }

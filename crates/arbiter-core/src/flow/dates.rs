@@ -51,8 +51,8 @@ pub(super) struct Dates {
 pub(super) struct Stay {
     pub path: PathId,
     pub for_ms: u64,
-    /// See [`Flight::lacks_replies`].
-    pub lacks_replies: bool,
+    /// The path that it has left, if it [has had no reply since](Flight::lacks_replies).
+    pub unanswered_since: Option<PathId>,
 }
 
 impl Dates {
@@ -80,8 +80,9 @@ impl Dates {
             flight.hear_old_path(is_heard(&flight.left));
         }
 
-        let lacks_replies = self.flight.as_ref().is_some_and(Flight::lacks_replies);
-        Some(Stay { path: self.path.clone()?, for_ms: now.since_ms(self.arrived), lacks_replies })
+        let in_vain = self.flight.as_ref().filter(|flight| flight.lacks_replies());
+        let unanswered_since = in_vain.map(|flight| flight.left.clone());
+        Some(Stay { path: self.path.clone()?, for_ms: now.since_ms(self.arrived), unanswered_since })
     }
 
     /// Takes a look, and writes the dates into it.

@@ -18,14 +18,13 @@ pub(super) struct RoundTrip<'a> {
     silence: Option<&'a Silence>,
     /// The same, if the servers can't be its cause.
     wide_silence: Option<&'a Silence>,
-    /// The host's replies have ceased with the failure of the path that the route has left.
-    has_fled_in_vain: bool,
+    stay: Option<&'a Stay>,
     /// The age of a host's replies that another gateway has delivered since the route came, while its own probes await their turn.
     relayed_ms: Option<u64>,
 }
 
 impl<'a> RoundTrip<'a> {
-    pub fn of(assessed: &'a Assessments, route: &RouteId, stay: Option<&Stay>) -> Self {
+    pub fn of(assessed: &'a Assessments, route: &RouteId, stay: Option<&'a Stay>) -> Self {
         let probes = assessed.routes.get(route);
         let is_of_standby = matches!(
             probes,
@@ -39,7 +38,7 @@ impl<'a> RoundTrip<'a> {
 
         Self {
             probes,
-            has_fled_in_vain: stay.is_some_and(|stay| stay.lacks_replies),
+            stay,
             relayed_ms: relayed.map(|answered| answered.age_ms).filter(is_since_arrival),
             changed_ms: assessed.changed_ms.get(route).copied().unwrap_or(0),
             is_partial: assessed.replies(route) == Some(Replies::Partial),
@@ -54,14 +53,31 @@ impl<'a> RoundTrip<'a> {
 
     /// `None` if they raise no doubt.
     pub fn finding(&self) -> Option<Traffic> {
+        self.of_failover().or_else(|| self.of_probes())
+    }
+
+    /// The host has not replied since the route has failed over. Most likely the site has yet to follow.
+    fn of_failover(&self) -> Option<Traffic> {
+        let stay = self.stay?;
+        let left = stay.unanswered_since.as_ref()?;
+        let host = match self.probes? {
+            Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }) if !self.is_partial => *host,
+            Assessment::Fails(Fault {
+                loss: Loss::Everything,
+                place: Place::Site | Place::Beyond,
+                source: Source::ForwardedProbe { target, .. },
+                ..
+            }) => *target,
+            _ => return None,
+        };
+
+        let evidence = format!("{left} has failed, and no reply of {host} has followed the failover");
+        Some(Traffic { flow: Flow::Stopped, for_ms: stay.for_ms, ..self.unconfirmed(evidence) })
+    }
+
+    fn of_probes(&self) -> Option<Traffic> {
         match self.probes {
             Some(Assessment::Fails(fault)) if fault.source != Source::LinkPings => Some(self.of_fault(fault)),
-            Some(Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }))
-                if self.has_fled_in_vain && !self.is_partial =>
-            {
-                let evidence = format!("{host} has not answered its forwarded probes since the failover");
-                Some(Traffic { flow: Flow::Stopped, ..self.unconfirmed(evidence) })
-            }
             Some(Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) })) => {
                 Some(self.confirmed_by_users(format!("{host} no longer answers its forwarded probes")))
             }
@@ -108,7 +124,7 @@ impl<'a> RoundTrip<'a> {
     }
 
     fn of_fault(&self, fault: &Fault) -> Traffic {
-        if fault.place == Place::Site && self.silence.is_none() && !self.has_fled_in_vain {
+        if fault.place == Place::Site && self.silence.is_none() {
             // An outage does not end because its users have given up.
             let evidence = format!("{fault}, but no connection is known to have failed");
             return Traffic { is_blind: true, ..self.unconfirmed(evidence) };

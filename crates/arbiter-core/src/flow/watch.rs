@@ -57,7 +57,7 @@ impl Watch {
         let mut before = self.take_routes(policy);
         let stays = policy.routes.iter().filter_map(|route| {
             let mut stay = before.get_mut(&route.id)?.dates.stay(|path| is_heard(inputs, path), now)?;
-            stay.lacks_replies = stay.lacks_replies && !may_have_unseen_replies(inputs, route);
+            stay.unanswered_since.take_if(|_| may_have_unseen_replies(inputs, route));
             Some((route.id.clone(), stay))
         });
         let ways = Ways::new(inputs, stays.collect());

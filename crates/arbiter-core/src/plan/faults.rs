@@ -2,16 +2,24 @@
 
 use super::{Plan, Situation};
 use crate::assessment::{Assessment, Assessments, Fault, Gap, Place, Source};
-use crate::command::Cause;
+use crate::forwarded::Loss;
 use crate::health::{Alarm, Code};
-use crate::ids::PathId;
-use crate::policy::{Policy, Route};
+use crate::ids::{PathId, RouteId};
+use crate::policy::Policy;
 use crate::verdict::{Freshness, freshness};
 use std::collections::BTreeSet;
 
 pub(super) fn alarms(situation: &Situation<'_>, plan: &mut Plan) {
-    let faults = plan.paths.values().filter_map(|path| path.assessed.fault());
-    plan.alarms.extend(faults.filter(|fault| !awaits_router(situation, fault)).map(of_fault));
+    let faults = plan.paths.values().filter_map(|path| {
+        let faults =
+            path.assessed.routes.iter().filter_map(|(route, assessment)| Some((route, assessment.fault()?)));
+        faults
+            .filter(|(route, fault)| !may_reply_at_home(situation, plan, route, fault))
+            .map(|(_, fault)| fault)
+            .max()
+    });
+    let avoided: Vec<Alarm> = faults.map(of_fault).collect();
+    plan.alarms.extend(avoided);
 
     // A path that a route has just left keeps its last result while the site converges.
     let in_use = situation
@@ -27,17 +35,19 @@ pub(super) fn alarms(situation: &Situation<'_>, plan: &mut Plan) {
     plan.alarms.extend(plan.paths.iter().filter_map(|(id, path)| of_connections(id, &path.assessed)));
 }
 
-/// Whether the replies may still go to the path that a route has just fled. A drill has measured how long its router needs to notice.
-fn awaits_router(situation: &Situation<'_>, fault: &Fault) -> bool {
+/// Routers that nothing signals reply through a route's home path until they find it dead, and as soon as it is back. So another path is
+/// to blame for a host's missing replies only if it has had them since the route came.
+fn may_reply_at_home(situation: &Situation<'_>, plan: &Plan, id: &RouteId, fault: &Fault) -> bool {
     let Situation { state, now, .. } = *situation;
-    let is_too_early = |route: &Route| {
-        let assignment = state.assignments.get(&route.id)?;
-        let limit_ms = state.reactions.get(route.paths.first()?)?.leaves_within_ms()?;
-        let has_fled_here = assignment.path == fault.path && assignment.cause == Some(Cause::Failover);
-        Some(has_fled_here && now.since_ms(assignment.since) < limit_ms)
-    };
-    matches!(fault.place, Place::Site | Place::Beyond)
-        && state.policy.routes.iter().any(|route| is_too_early(route) == Some(true))
+    let is_of_host =
+        matches!(fault.source, Source::ForwardedProbe { target, .. } if state.policy.is_probed_host(target));
+    let lacks_all_replies = is_of_host && fault.loss == Loss::Everything && fault.place <= Place::Beyond;
+    let is_away = state.policy.route(id).is_some_and(|route| route.paths.first() != Some(&fault.path));
+
+    let here = state.assignments.get(id).filter(|assignment| assignment.path == fault.path);
+    let had_replies =
+        here.is_some_and(|assignment| fault.began_after_arrival(now.since_ms(assignment.since)));
+    lacks_all_replies && is_away && plan.groups.is_untold(id) && !had_replies
 }
 
 /// A fault has an alarm of its own.

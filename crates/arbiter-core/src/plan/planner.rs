@@ -31,10 +31,10 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     let sites = Sites::of(policy, situation.evidence);
     assess(&mut plan.paths, situation.state, situation.evidence, &sites, situation.now);
-    faults::alarms(situation, &mut plan);
     repairs::describe(situation, &mut plan);
     plan.groups = Groups::of(situation.state, situation.evidence, &plan.paths, &sites);
     plan.groups.withheld = withheld(situation, &plan.paths);
+    faults::alarms(situation, &mut plan);
     trials::plan(situation, &mut plan);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.

@@ -4,7 +4,7 @@ use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
 use super::stops::{
     contested, costs_majority, may_deliver_replies, no_other_gateway, owes_start, serves_other_owner,
-    still_boots, stop, unfit,
+    still_boots, stop, unfit, why_forbidden,
 };
 use super::{Act, Plan, Situation, restart};
 use crate::command::{Cause, Mode, RestartEnding};
@@ -117,8 +117,8 @@ fn blocker(
 ) -> Option<String> {
     let state = situation.state;
     let policy = &state.policy;
-    if !policy.remediation.enabled || !gateway.remediate {
-        return Some("the policy forbids it".to_owned());
+    if let Some(why) = why_forbidden(policy, gateway) {
+        return Some(why);
     }
     if policy.is_witness(gateway.node) && planted(Bug::WitnessLeftDead) {
         return Some("it is a witness".to_owned());

@@ -4,7 +4,7 @@
 
 use super::situation::busy;
 use super::stops::{
-    costs_majority, no_other_gateway, owes_start, serves_other_owner, still_boots, stop, unfit,
+    costs_majority, no_other_gateway, owes_start, serves_other_owner, still_boots, stop, unfit, why_forbidden,
 };
 use super::{Act, Plan, Readiness, Situation};
 use crate::assessment::Assessment;
@@ -68,8 +68,8 @@ fn readiness(
     if asked.until <= now {
         return Readiness::Blocked("the request has expired".to_owned());
     }
-    if !policy.remediation.enabled || !gateway.remediate {
-        return Readiness::Blocked("the policy forbids it".to_owned());
+    if let Some(why) = why_forbidden(policy, gateway) {
+        return Readiness::Blocked(why);
     }
     if verdict::is_gone(policy, facts) {
         let instance = &gateway.instance;

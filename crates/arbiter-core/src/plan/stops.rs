@@ -6,7 +6,7 @@ use crate::evidence::{InstanceFacts, InstanceState};
 use crate::ids::{NodeId, RouteId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
-use crate::policy::{Gateway, Route};
+use crate::policy::{Gateway, Policy, Route};
 use crate::time::HumanMs;
 use crate::verdict;
 
@@ -192,4 +192,14 @@ pub(super) fn owes_start(situation: &Situation<'_>, gateway: &Gateway) -> Option
     let mut others = state.policy.machines().filter(|other| other.id != gateway.id && state.slot.is_none());
     let owed = others.find(|other| is_off(other) && state.start_is_owed(&other.instance, situation.now))?;
     Some(format!("{} must be started first: this cluster may have stopped it", owed.id))
+}
+
+/// The setting by which the policy forbids the restart of a gateway.
+pub(super) fn why_forbidden(policy: &Policy, gateway: &Gateway) -> Option<String> {
+    let needs = match (policy.remediation.enabled, gateway.remediate) {
+        (true, true) => return None,
+        (false, _) => "`enabled = true` in `[remediation]`",
+        (true, false) => "`remediate = true` for this host",
+    };
+    Some(format!("the policy forbids it without {needs}"))
 }

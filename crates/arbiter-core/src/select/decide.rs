@@ -84,6 +84,7 @@ impl<'a> Selector<'a> {
 
         let mut why = self.remarks(here, &holds);
         why.extend(holds.iter().map(|(path, hold)| hold.say(path)));
+        why.extend(self.say_early_return(here, &holds));
         Decision { choice: Choice::Stay(why), holds }
     }
 
@@ -256,6 +257,14 @@ impl<'a> Selector<'a> {
         Some(format!("it follows: {}", preference.words()))
     }
 
+    /// Where nothing signals the routers, a route follows its replies whatever its wait.
+    fn say_early_return(&self, here: &Candidate<'a>, holds: &[(PathId, Hold)]) -> Option<String> {
+        let (home, _) = holds.iter().find(|(_, hold)| matches!(hold, Hold::Recovering { .. }))?;
+        let may_rejoin = self.subject.group.site == Site::Untold && self.subject.has_failed_over();
+        (may_rejoin && here.replies.is_some())
+            .then(|| format!("it returns sooner if the site begins to reply through {home}"))
+    }
+
     /// What there is to say about the path on which a route stays.
     fn remarks(&self, here: &Candidate<'a>, holds: &[(PathId, Hold)]) -> Vec<String> {
         let Subject { situation, route, .. } = self.subject;
@@ -297,12 +306,6 @@ impl<'a> Selector<'a> {
             _ => remarks.extend(self.say_followed()),
         }
         remarks.extend(here.judgement.why_bad().cloned());
-
-        let may_rejoin = self.subject.group.site == Site::Untold && self.subject.has_failed_over();
-        let recovering = holds.iter().find(|(_, hold)| matches!(hold, Hold::Recovering { .. }));
-        if let Some((home, _)) = recovering.filter(|_| may_rejoin && here.replies.is_some()) {
-            remarks.push(format!("it returns sooner if the site begins to reply through {home}"));
-        }
         remarks
     }
 }

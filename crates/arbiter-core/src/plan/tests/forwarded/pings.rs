@@ -1,13 +1,11 @@
 //! Sites whose routers leave the first tunnel when their pings go unanswered.
 
 use super::{FAULTS, Hop, Network, SHOWN_MS};
-use crate::assessment::{Assessment, Fault, Place, Source};
 use crate::command::{Cause, Command, Operation, Record};
 use crate::evidence::Evidence;
 use crate::fixture::{a_route, gateway, route, tunnel};
-use crate::forwarded::{Loss, Stage};
+use crate::forwarded::Stage;
 use crate::health::Code;
-use crate::plan::faults;
 use crate::rules::proves;
 use crate::site_signal::{Reaction, Signal};
 
@@ -171,25 +169,19 @@ fn a_gateway_that_cant_signal_is_drained_without_that() {
 }
 
 #[test]
-fn the_standby_is_not_blamed_while_the_router_has_yet_to_notice_a_cut() {
-    for (reaction, is_blamed) in [(None, true), (Some(FOLLOWS), false)] {
-        let mut network = after_drill(reaction, true);
-        let cut = |network: &Network, for_ms| network.seen(&network.cluster).tunnel_down(1, for_ms);
-        network.cluster.does(&cut(&network, 1_000));
-        network.cluster.after(6_000);
+fn the_standby_is_blamed_only_for_replies_that_it_has_had() {
+    let mut network = Network { is_untold: true, is_first_tunnel_cut: true, ..Network::steady() };
+    let is_blamed = |network: &Network| {
+        let plan = network.cluster.plan(&network.seen(&network.cluster));
+        assert!(plan.assessment(&route(1), &tunnel(2)).is_some_and(|probes| probes.fault().is_some()));
+        plan.alarms(Code::PathAvoided)
+    };
+    let is_lost = |hop: &Hop| hop.route == 1 && hop.is_for_host && hop.stage == Stage::Returned;
 
-        let mut plan = network.cluster.plan(&cut(&network, 7_000));
-        let fault = Fault {
-            loss: Loss::Everything,
-            place: Place::Beyond,
-            source: Source::LinkPings,
-            path: tunnel(2),
-            for_ms: 60_000,
-            age_ms: 0,
-        };
-        plan.paths.get_mut(&tunnel(2)).unwrap().assessed.routes.insert(route(1), Assessment::Fails(fault));
-        plan.alarms.clear();
-        faults::alarms(&network.cluster.situation(&cut(&network, 7_000)), &mut plan);
-        assert_eq!(plan.alarms(Code::PathAvoided), is_blamed, "{reaction:?}");
-    }
+    network.run(SHOWN_MS, is_lost);
+    assert!(!is_blamed(&network), "the router has yet to follow");
+
+    network.run(2 * SHOWN_MS, |_| false);
+    network.run(SHOWN_MS, is_lost);
+    assert!(is_blamed(&network));
 }
