@@ -148,8 +148,11 @@ impl Outages {
 }
 
 /// Also if nothing proves yet that the packets arrive, as in the trial of a move. But who can't see the traffic goes by what was seen last.
+/// And a loss that has only become doubtful goes on until it has been so for a while.
 fn ends_a_stop(traffic: &Traffic) -> bool {
-    traffic.flow != Flow::Stopped && !traffic.is_blind
+    let is_still_lost =
+        traffic.flow == Flow::Unknown && traffic.measured_ms.is_some() && traffic.for_ms < LASTS_MS;
+    traffic.flow != Flow::Stopped && !traffic.is_blind && !is_still_lost
 }
 
 impl Track {
@@ -243,6 +246,15 @@ mod tests {
         };
         assert_eq!(changes(100, confirmed_at(16)), [17, 24]);
         assert_eq!(changes(100, confirmed_at(13)), [15, 24]);
+    }
+
+    #[test]
+    fn an_outage_goes_on_while_its_loss_is_briefly_in_doubt() {
+        let at = |second: u64| match second {
+            10..13 => Traffic { for_ms: (second - 10) * 1_000, measured_ms: Some(0), ..Traffic::default() },
+            _ => stopped_if(second < 10),
+        };
+        assert_eq!(changes(100, at), [5, 18]);
     }
 
     #[test]

@@ -111,7 +111,7 @@ impl Dates {
             flight.follow(traffic, assessed, look.route, now);
             traffic.interruption = flight.interruption(now);
         }
-        self.remember(traffic, has_changed, now);
+        self.remember(traffic, now);
     }
 
     /// What is measured on the new path says nothing about the route's time on the old one. But a loss goes on that the route has fled.
@@ -170,10 +170,10 @@ impl Dates {
         traffic.for_ms.min(now.since_ms(earliest))
     }
 
-    fn remember(&mut self, traffic: &Traffic, has_changed: bool, now: MonoMs) {
+    fn remember(&mut self, traffic: &Traffic, now: MonoMs) {
         match traffic.measured_ms {
             Some(age_ms) if traffic.flow.passes() => self.flowed = self.flowed.max(now.minus_ms(age_ms)),
-            Some(_) if self.has_measured_loss && !has_changed => {}
+            Some(_) if self.has_measured_loss && !self.flow.passes() => {}
             None if traffic.flow == Flow::Unknown && !self.flow.passes() => {}
             _ => {
                 self.stopped = now;

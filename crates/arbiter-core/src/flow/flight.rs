@@ -105,6 +105,7 @@ impl Flight {
         let changed_ms = assessed.changed_ms.get(route).copied().filter(|_| reaches_host);
         let back = if has_stopped { Some(traffic.for_ms) } else { changed_ms }.map(|ms| now.minus_ms(ms));
         self.end = match back.filter(|_| self.had_replies) {
+            _ if self.was_unheard && !has_stopped => End::Undated,
             Some(back) if back > self.after_move => End::Late(back),
             None if now.since_ms(self.after_move) > FIRST_RESULTS_MS => End::Undated,
             Some(_) | None => End::WithMove,
