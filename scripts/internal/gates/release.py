@@ -4,7 +4,7 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from . import judges, nextest, quick
+from . import judges, nextest, quick, workspace
 from .step import Lane, Needs, Stage, Step
 
 UPGRADES_FROM = ["7d354ba", "fc8a32b"]
@@ -36,6 +36,18 @@ MANUAL = ("docs/*", "*.md")
 # No step here reads these. A fingerprint has what this file says of its step: the command, the limit and the judge.
 READ_BY_QUICK_GATE_ONLY = ("scripts/internal/gates/release.py", "scripts/internal/gates/tests.py", "tests/sim/known-failures/*")
 
+# Only `cargo test` compiles these.
+RUST_TESTS = ("crates/*/tests/*.rs", "crates/*/tests.rs", "tests/*/tests/*.rs")
+REAL_PROGRAMS = ("arbiterd", "arbiterctl", "arbiter-lab", "arbiter-releases")
+# Of the scripts and of what users deploy, the simulation and the model checker read only this.
+READ_BY_SIMULATION = (
+    "scripts/sim",
+    "scripts/internal/build.bash",
+    "scripts/internal/gates/judges.py",
+    "deploy/direct-connect.example.toml",
+)
+KNOWN_FINDINGS = "tests/sim/scoreboard/failing.tsv"
+
 RELEASE_BUILDS = ("build-release", "build-release-tools")
 CAMPAIGN_BUILDS = ("build-campaign",)
 RELEASE_PROGRAMS = '--bin-dir "$ARBITER_TARGET/release"'
@@ -48,6 +60,21 @@ def needing(needs: Needs, lane: Lane) -> Lane:
 
 def ignoring(patterns: tuple[str, ...], lane: Lane) -> Lane:
     return [replace(step, unread=step.unread + patterns) for step in lane]
+
+
+def also_reading(paths: tuple[str, ...], lane: Lane) -> Lane:
+    return [replace(step, still_read=step.still_read + paths) for step in lane]
+
+
+def with_real_programs(lane: Lane, *others: str) -> Lane:
+    """These steps run the product, the lab and the packages in `others`, and no other Rust code."""
+    return ignoring(RUST_TESTS + workspace.besides(*REAL_PROGRAMS, *others), lane)
+
+
+def simulating(package: str, lane: Lane) -> Lane:
+    """These steps run this package alone."""
+    unread = (*MANUAL, *RUST_TESTS, *workspace.besides(package), "scripts/*", "deploy/*")
+    return also_reading(READ_BY_SIMULATION, ignoring(unread, lane))
 
 
 def optimised(name: str, command: str, group: str | None = None) -> Step:
@@ -85,17 +112,17 @@ def checks_can_fail(machine: Needs) -> Lane:
         Step("bench", impossible_bound, judge=judges.FailsWith("probes.memory exceeds its bound")),
         *needing(Needs.NAMESPACES, in_lab),
     ]
-    return ignoring(MANUAL, steps)
+    return with_real_programs(ignoring(MANUAL, steps), "arbiter-bench")
 
 
 def clients_and_templates(machine: Needs) -> Lane:
     install = "scripts/lab packages --clients"
     templates = f"{quick.AWS_CLI}; {quick.TEMPLATES}" + (" --without-root" if machine < Needs.ROOT else "")
-    return [
-        Step("page", f"{install}; scripts/page-test", unread=MANUAL),
-        Step("completion", f'{install}; scripts/internal/completion-test "$ARBITER_TARGET/debug/arbiterctl"', unread=MANUAL),
-        Step("templates-all", templates, LIMIT_MAX_MIN, group="verify"),
+    clients = [
+        Step("page", f"{install}; scripts/page-test"),
+        Step("completion", f'{install}; scripts/internal/completion-test "$ARBITER_TARGET/debug/arbiterctl"'),
     ]
+    return [*with_real_programs(ignoring(MANUAL, clients)), Step("templates-all", templates, LIMIT_MAX_MIN, group="verify")]
 
 
 def lab() -> Lane:
@@ -106,16 +133,16 @@ def lab() -> Lane:
         Step("lab-one-tunnel-private", f"{run} one-tunnel --site one-tunnel-private", group="scenarios"),
         *(Step(f"partition-{count}-nodes", f"scripts/partition-test --built --pace patient --nodes {count}", 45) for count in (3, 5)),
     ]
-    return ignoring(MANUAL, needing(Needs.NAMESPACES, steps))
+    return with_real_programs(ignoring(MANUAL, needing(Needs.NAMESPACES, steps)))
 
 
 def manual() -> Lane:
-    steps = [
+    procedures = [
         *(Step(f"manual-{group}", f"{quick.MANUAL} {group}", 40, group="procedures") for group in PROCEDURES),
         Step("manual-no-site-host", f"{quick.MANUAL} quick --no-site-host", group="procedures"),
-        *(Step(f"harm-{event}", f"scripts/lab --built harm {event}", 30, group="harm") for event in HARMFUL_EVENTS),
     ]
-    return needing(Needs.ROOT, steps)
+    harm = [Step(f"harm-{event}", f"scripts/lab --built harm {event}", 30, group="harm") for event in HARMFUL_EVENTS]
+    return with_real_programs(needing(Needs.ROOT, procedures + also_reading((KNOWN_FINDINGS,), harm)))
 
 
 def booted_systems() -> Lane:
@@ -128,7 +155,7 @@ def booted_systems() -> Lane:
         Step("tunnels", f"{install}; scripts/tunnel-test", unread=MANUAL),
         *(optimised(f"production-{form}", f"{production} --form {form}", "production") for form in PRODUCTION_FORMS),
     ]
-    return needing(Needs.ROOT, steps)
+    return with_real_programs(needing(Needs.ROOT, steps))
 
 
 def fresh_seeds(name: str, count: int, options: str = "") -> Step:
@@ -147,14 +174,14 @@ def planted_bugs(part: int) -> Step:
 def virtual_time() -> Lane:
     """None needs more than 20 minutes, so each keeps its limit with a third of the processors."""
     lives = "--routes 4 --trouble 60 --nemesis life --nemesis cut-leader --nemesis tunnel-down"
-    steps = [
-        *(planted_bugs(part + 1) for part in range(PLANTED_PARTS)),
-        quick.replay("stored-whole", sorted(set(quick.STORED) - set(quick.stored_sample()))),
-        *(Step(f"scoreboard-{name}", f"scripts/sim --built --scoreboard {name}/", group="scoreboard") for name in INSTALLATIONS),
+    planted = [planted_bugs(part + 1) for part in range(PLANTED_PARTS)]
+    stored = quick.replay("stored-whole", sorted(set(quick.STORED) - set(quick.stored_sample())))
+    scoreboard = [Step(f"scoreboard-{name}", f"scripts/sim --built --scoreboard {name}/", group="scoreboard") for name in INSTALLATIONS]
+    seeds = [
         fresh_seeds("seeds-lives", 200, lives),
         *(fresh_seeds(f"seeds-fresh-{part + 1}", SEEDS_IN_PART) for part in range(FRESH_SEED_PARTS)),
     ]
-    return ignoring(MANUAL, steps)
+    return simulating("arbiter-sim", [*planted, stored, *scoreboard, *seeds])
 
 
 def in_spare_time(lane: Lane) -> Lane:
@@ -169,7 +196,7 @@ def processes(machine: Needs) -> Lane:
         *(Step(f"upgrade-{commit}", f"scripts/upgrade-test {commit}", LIMIT_MAX_MIN, group="upgrades") for commit in UPGRADES_FROM),
         Step("full-table", f"ROUTES=1000000 {nextest.command('test(full_table::)')}", needs=Needs.NAMESPACES),
         Step("fuzz", "set -x; scripts/fuzz --seconds 300 --seed $RANDOM"),
-        Step("disk-full", "scripts/disk --built --json", LIMIT_MAX_MIN, judges.disk),
+        *with_real_programs([Step("disk-full", "scripts/disk --built --json", LIMIT_MAX_MIN, judges.disk)], "arbiter-disk"),
     ]
     # Some tests compare the manual with the code.
     return [Step("tests-fresh", f"{fresh}; {quick.workspace_tests(machine)}", LIMIT_MAX_MIN), *ignoring(MANUAL, steps)]
@@ -185,16 +212,17 @@ def other_builds() -> Lane:
         Step("switches", f'{switches} --target-dir "$ARBITER_TARGET/switches"', judge=refused, group="verify"),
         Step("git-install", "scripts/internal/git-install-test", LIMIT_MAX_MIN),
     ]
-    return ignoring(MANUAL, steps)
+    return with_real_programs(ignoring(MANUAL, steps))
 
 
 def release_files() -> Lane:
     limitation = 'echo "NOT CHECKED by this gate: packages for any processor but $(uname -m)"'
     upgrade = f"{RELEASE_TOOLS}; scripts/lab packages --installed; scripts/installed-test --built --repository {UPGRADES_FROM[0]}"
-    return [
+    steps = [
         optimised("release-files", f"{limitation}; {RELEASE_TOOLS}; scripts/release-test --built"),
         replace(optimised("installed-repository", upgrade, "installed"), needs=Needs.ROOT),
     ]
+    return with_real_programs(steps)
 
 
 def virtual_machines() -> Lane:
@@ -204,19 +232,17 @@ def virtual_machines() -> Lane:
         *(replace(step, still_read=("docs/detour.md",)) for step in forms),
         Step("kernel-tunnels", f"{run} --prepare; scripts/tunnel-test --machine", LIMIT_MAX_MIN, group="kernel"),
     ]
-    return ignoring(MANUAL, needing(Needs.ROOT, steps))
+    return with_real_programs(ignoring(MANUAL, needing(Needs.ROOT, steps)))
 
 
 def long_searches() -> Lane:
     """They would not keep their limits in spare time."""
-    steps = [
-        Step("seeds-calm", "scripts/sim --built --seeds 2 --trouble 0 --calm 10", LIMIT_MAX_MIN, builds=CAMPAIGN_BUILDS),
-        *(
-            Step(f"model-full-{part}", f"{quick.SIM} --model --size full --part {part}", LIMIT_MAX_MIN, judges.model, group="model-full")
-            for part in range(1, MODEL_PARTS + 1)
-        ),
+    calm = Step("seeds-calm", "scripts/sim --built --seeds 2 --trouble 0 --calm 10", LIMIT_MAX_MIN, builds=CAMPAIGN_BUILDS)
+    models = [
+        Step(f"model-full-{part}", f"{quick.SIM} --model --size full --part {part}", LIMIT_MAX_MIN, judges.model, group="model-full")
+        for part in range(1, MODEL_PARTS + 1)
     ]
-    return ignoring(MANUAL, steps)
+    return simulating("arbiter-sim", [calm]) + simulating("arbiter-model", models)
 
 
 def outages(part: str) -> Step:
@@ -256,7 +282,7 @@ def benchmarks() -> Lane:
 
     loss = Step("bench-loss", "scripts/bench loss --built", builds=RELEASE_BUILDS)
     steps = [loss, *needing(Needs.NAMESPACES, in_lab), *needing(Needs.ROOT, as_root)]
-    return [replace(step, group="benchmarks") for step in ignoring(MANUAL, steps)]
+    return [replace(step, group="benchmarks") for step in with_real_programs(ignoring(MANUAL, steps), "arbiter-bench")]
 
 
 def stages(machine: Needs) -> list[Stage]:

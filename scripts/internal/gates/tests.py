@@ -3,15 +3,17 @@
 import contextlib
 import io
 import json
+import os
 import re
 import signal
 import subprocess
 import tempfile
 import unittest
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from . import judges, quick, record, release
+from . import judges, quick, record, release, workspace
 from .command import PARSER, Options, main
 from .inputs import judge_name
 from .record import RECORD
@@ -222,9 +224,21 @@ class Recording(InRepository):
             self.assertRaises(OSError, self.gate, "--release --status", [[traced("a")]])
 
 
+def included_files(package: Path) -> Iterator[str]:
+    """What the code of a package includes, apart from its tests."""
+    for source in package.glob("src/**/*.rs"):
+        if source.name != "tests.rs" and "tests" not in source.parts[1:]:
+            code = source.read_text().partition("#[cfg(test)]\nmod tests {")[0]
+            for path in re.findall(r'include_(?:str|bytes)!\(\s*"([^"]*)"', code):
+                yield os.path.normpath(source.parent / path)
+
+
 class Catalogue(unittest.TestCase):
     steps = steps_of(quick.stages(Needs.ROOT) + release.stages(Needs.ROOT))
     commands = " ".join(step.command for step in steps)
+
+    def step(self, name: str) -> Step:
+        return next(step for step in self.steps if step.name == name)
 
     def test_names_are_unique(self) -> None:
         self.assertEqual(len({step.name for step in self.steps}), len(self.steps))
@@ -259,12 +273,31 @@ class Catalogue(unittest.TestCase):
             repeated = [step.name for step in self.steps if step.group == "benchmarks" and step.reads(str(page))]
             self.assertEqual(repeated, ["bench-production"] if page == Path("docs/deploying.md") else [], page)
 
-    def test_no_program_includes_the_manual(self) -> None:
-        """Otherwise the steps that run it would read the manual."""
-        for source in [*Path("crates").glob("*/src/**/*.rs"), *Path("tests").glob("*/src/**/*.rs")]:
-            if source.name != "tests.rs" and "tests" not in source.parts[1:]:
-                code = source.read_text().partition("#[cfg(test)]\nmod tests {")[0]
-                self.assertIsNone(re.search(r'include_(str|bytes)!\(\s*"[^"]*(docs/|\.md")', code), source)
+    def test_a_change_of_a_harness_repeats_only_its_users(self) -> None:
+        samples = ["lab-goals", "harm-blip", "bench-day", "disk-full", "scoreboard-init", "model-full-1"]
+        real, simulated = samples[:4], samples[4:]
+        for path, readers in {
+            "crates/arbiter-core/src/lib.rs": samples,
+            "Cargo.lock": samples,
+            "tests/sim/Cargo.toml": samples,
+            "crates/arbiter-raft/src/lib.rs": [*real, "scoreboard-init"],
+            "crates/arbiterctl/src/main.rs": real,
+            "tests/lab/src/main.rs": real,
+            "tests/bench/src/main.rs": ["bench-day"],
+            "tests/sim/src/main.rs": ["scoreboard-init"],
+            "tests/sim/scoreboard/failing.tsv": ["harm-blip", "scoreboard-init"],
+            "scripts/sim": real + simulated,
+            "crates/arbiterd/tests/processes/main.rs": [],
+        }.items():
+            self.assertTrue(Path(path).exists(), path)
+            self.assertCountEqual([name for name in samples if self.step(name).reads(path)], readers, path)
+
+    def test_a_step_reads_what_its_programs_include(self) -> None:
+        programs = {"lab-goals": release.REAL_PROGRAMS, "bench-day": ["arbiter-bench"], "scoreboard-init": ["arbiter-sim"]}
+        for name, packages in programs.items():
+            folders = {folder for package in packages for folder in workspace.built_from(package)}
+            included = {path for folder in folders for path in included_files(Path(folder))}
+            self.assertEqual({path for path in included if not self.step(name).reads(path)}, set(), name)
 
     def test_a_fingerprint_tells_the_judges_apart(self) -> None:
         """A lambda has no name, and the text of most objects has their address."""
