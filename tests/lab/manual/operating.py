@@ -65,9 +65,11 @@ def pinned_route_fails_over_and_returns(site: Installation, page: Section):
 
 @procedure(Group.DAILY, "operating#Drills")
 def drill(site: Installation, page: Section):
+    """Nothing tells these routers of a move. The drill that passes is that of `return_path.drill_of_pings`."""
     before = len(site.lab.changes())
     with site.lab.no_loss():
-        expect_words(site.type(page.command("arbiterctl drill")), "DRILL passed")
+        screen = site.type(page.command("arbiterctl drill"))
+    expect_words(screen, "the route has moved", "REPLIES stayed on tunnel-1", "--withhold-pings")
 
     targets = [call["params"]["NetworkInterfaceId"] for call in site.lab.changes(before)]
     expect("the targets of the calls", targets, [site.lab.interface(gateway)["id"] for gateway in reversed(GATEWAYS)])
