@@ -180,5 +180,7 @@ class Installation:
         for route in self.status()["routes"]:
             if not route["at_home"]:
                 self.run("laptop", f"arbiterctl switchover {route['id']} {route['home']} --wait --yes")
-        expect("the routes in EC2", {name: self.lab.routes()[name] for name in HOME}, HOME)
+
+        # The status has an automatic failback before EC2 does.
+        until("the routes in EC2", lambda: {name: self.lab.routes()[name] for name in HOME}, HOME)
         self.lab.until_packets_flow()
