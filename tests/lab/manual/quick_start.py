@@ -96,7 +96,13 @@ def findings(site: Installation) -> set[str]:
     return {finding["code"] for finding in site.answer("doctor")["findings"]}
 
 
-def switch_over(site: Installation, page: Section, has_bfd: bool):
+def result_of_drill(has_site_host: bool, has_bfd: bool) -> str:
+    if has_bfd:
+        return "passed"
+    return "the route has moved, but" if has_site_host else "passed, but unverified"
+
+
+def switch_over(site: Installation, page: Section, drill: str):
     doctor = site.type(page.command("doctor"))
     for gateway in GATEWAYS:
         site.type(page.command("kill PID"), replace={"GATEWAY": gateway, "PID": process_of_script(doctor, gateway)})
@@ -106,7 +112,7 @@ def switch_over(site: Installation, page: Section, has_bfd: bool):
     until("the cluster is new", lambda: "new-cluster" in site.alarms(), False)
     expect("the changes in observe mode", site.lab.changes(), [])
 
-    expect_words(site.type(page.command("mode act")), "passed" if has_bfd else "the route has moved, but")
+    expect_words(site.type(page.command("mode act")), drill)
     expect("the mode", site.status()["mode"], "act")
     expect("the calls of the drill", [call["action"] for call in site.lab.changes()], ["ReplaceRoute"] * 2)
 
@@ -129,7 +135,7 @@ def install(site: Installation, has_site_host: bool, has_bfd: bool):
     with site.lab.no_loss():
         site.type(alerting.command("notify add"), answers=webhook("slack"))
         expect("test messages have arrived", bool(site.lab.alerts()), True)
-        switch_over(site, switching, has_bfd)
+        switch_over(site, switching, result_of_drill(has_site_host, has_bfd))
 
     expect("the routes in EC2", site.lab.routes(), HOME)
     site.until_whole()
