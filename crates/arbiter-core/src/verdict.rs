@@ -601,7 +601,7 @@ mod revoked;
 pub mod route;
 mod undecided;
 
-pub use fresh::{Freshness, STARTS_WITHIN_MS, freshness, is_down, is_in_touch};
+pub use fresh::{Freshness, STARTS_WITHIN_MS, freshness, is_down, is_in_touch, is_path_heard};
 pub use line::{Caveat, Grade, Trouble};
 pub use revoked::revoked;
 

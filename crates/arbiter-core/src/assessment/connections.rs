@@ -1,11 +1,11 @@
 //! What the users' connection attempts say about each route on the path that it uses. A reply counts whichever gateway delivers it.
 
-use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, Silence};
+use super::result::{Assessment, Asymmetry, ByPath, Connections, FIRST_RESULTS_MS, Failure, Gap, Silence};
 use crate::command::Cause;
 use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
-use crate::ids::{NodeId, PathId};
+use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
 use crate::return_path::{Site, Sites};
@@ -24,8 +24,7 @@ pub(super) fn add(
     sites: &Sites<'_>,
     now: LogMs,
 ) {
-    let may_be_undone = |it: &Assignment| it.cause == Some(Cause::UnknownGrace) || it.has_left_a_loss();
-    let is_in_question = state.has_open_trial() || state.assignments.values().any(may_be_undone);
+    let is_in_question = is_move_in_question(all, state);
     let mut records = evidence.nodes.values().flat_map(|facts| &facts.connections.records);
     if !records.any(|record| is_in_question || record.lost.is_some()) || planted(Bug::ConnectionsIgnored) {
         return;
@@ -59,6 +58,19 @@ pub(super) fn add(
         let silences = of_path.connections.values().filter_map(|connections| connections.silence.as_ref());
         of_path.silent_servers = silences.flat_map(|silence| &silence.servers).collect::<BTreeSet<_>>().len();
     }
+}
+
+/// Without a loss, the replies to users matter only if a move may be undone, or if no probe shows that a failover has worked.
+fn is_move_in_question(all: &ByPath, state: &ClusterState) -> bool {
+    let may_be_undone = |it: &Assignment| it.cause == Some(Cause::UnknownGrace) || it.has_left_a_loss();
+    let is_unproven = |route: &RouteId, it: &Assignment| {
+        let probes = || all.get(&it.path)?.routes.get(route);
+        it.cause == Some(Cause::Failover)
+            && matches!(probes(), Some(Assessment::Unmeasured(Gap::HostSilent { .. })))
+    };
+
+    state.has_open_trial()
+        || state.assignments.iter().any(|(route, it)| may_be_undone(it) || is_unproven(route, it))
 }
 
 /// Whether anything may still bring a route's replies after it. A site that nothing signals sees no reason to leave a tunnel that works.

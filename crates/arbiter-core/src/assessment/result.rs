@@ -357,6 +357,11 @@ impl Assessments {
         (self.silent_servers >= SILENT_SERVERS).then_some(own)
     }
 
+    /// Whether a connection of the route was answered after the site had time to follow the last move.
+    pub fn are_users_answered(&self, route: &RouteId) -> bool {
+        self.connections.get(route).is_some_and(|users| users.has_replies)
+    }
+
     pub fn loses_link_pings(&self) -> bool {
         self.fault().is_some_and(|fault| fault.source == Source::LinkPings)
     }

@@ -61,7 +61,7 @@ fn since_failover(
     let (path, arrived_ms) = (&assignment.path, now.since_ms(assignment.called()));
     let assessed = all.get(path)?;
 
-    let are_users_answered = assessed.connections.get(&route.id).is_some_and(|it| it.has_replies);
+    let are_users_answered = assessed.are_users_answered(&route.id);
     let (target, for_ms) = match *assessed.routes.get(&route.id)? {
         Assessment::Unmeasured(Gap::HostSilent { host, for_ms })
             if !uses_other_path(all, state, route, path) =>

@@ -94,7 +94,13 @@ impl Flight {
     /// `assessed`: of the new path.
     pub fn follow(&mut self, traffic: &Traffic, assessed: &Assessments, route: &RouteId, now: MonoMs) {
         let End::Open { has_stopped } = self.end else { return };
-        let are_users_answered = assessed.connections.get(route).is_some_and(|users| users.has_replies);
+        let are_users_answered = assessed.are_users_answered(route);
+        if are_users_answered && traffic.flow == Flow::Unknown && traffic.measured_ms.is_some() {
+            // Only the probes are lost. Their host may have died with the path, so its return would date nothing.
+            self.end = if has_stopped { End::Late(now) } else { End::Undated };
+            return;
+        }
+
         let has_replies = traffic.way_back == WayBack::Checked || are_users_answered;
         if !traffic.flow.passes() || !has_replies {
             self.end = End::Open { has_stopped: has_stopped || traffic.flow == Flow::Stopped };

@@ -18,6 +18,7 @@ pub(super) struct RoundTrip<'a> {
     silence: Option<&'a Silence>,
     /// The same, if the servers can't be its cause.
     wide_silence: Option<&'a Silence>,
+    are_users_answered: bool,
     stay: Option<&'a Stay>,
     /// The age of a host's replies that another gateway has delivered since the route came, while its own probes await their turn.
     relayed_ms: Option<u64>,
@@ -44,6 +45,7 @@ impl<'a> RoundTrip<'a> {
             is_partial: assessed.replies(route) == Some(Replies::Partial),
             silence: assessed.connections.get(route).and_then(|connections| connections.silence.as_ref()),
             wide_silence: assessed.wide_silence(route),
+            are_users_answered: assessed.are_users_answered(route),
         }
     }
 
@@ -56,9 +58,9 @@ impl<'a> RoundTrip<'a> {
         self.of_failover().or_else(|| self.of_probes())
     }
 
-    /// The host has not replied since the route has failed over. Most likely the site has yet to follow.
+    /// Neither the host nor a server has replied since the route has failed over. Most likely the site has yet to follow.
     fn of_failover(&self) -> Option<Traffic> {
-        let stay = self.stay?;
+        let stay = self.stay.filter(|_| !self.are_users_answered)?;
         let left = stay.unanswered_since.as_ref()?;
         let host = match self.probes? {
             Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }) if !self.is_partial => *host,

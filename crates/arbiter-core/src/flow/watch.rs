@@ -15,7 +15,7 @@ use crate::route_table::say_missing;
 use crate::state::Assignment;
 use crate::time::{HumanMs, MonoMs};
 use crate::verdict::route::may_forward_unseen;
-use crate::verdict::{Freshness, Judgement, freshness};
+use crate::verdict::{Judgement, is_path_heard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -55,8 +55,9 @@ impl Watch {
     pub fn look(&mut self, inputs: &FlowInputs<'_>, now: MonoMs) -> Flows {
         let policy = &inputs.state.policy;
         let mut before = self.take_routes(policy);
+        let is_heard = |path: &PathId| is_path_heard(policy, inputs.evidence, path);
         let stays = policy.routes.iter().filter_map(|route| {
-            let mut stay = before.get_mut(&route.id)?.dates.stay(|path| is_heard(inputs, path), now)?;
+            let mut stay = before.get_mut(&route.id)?.dates.stay(is_heard, now)?;
             stay.unanswered_since.take_if(|_| may_have_unseen_replies(inputs, route));
             Some((route.id.clone(), stay))
         });
@@ -136,11 +137,6 @@ impl Watch {
 fn has_failed_over(inputs: &FlowInputs<'_>, route: &Route) -> bool {
     let decides = inputs.state.policy.moves_with(route).unwrap_or(route);
     inputs.state.assignments.get(&decides.id).is_some_and(|last| last.cause == Some(Cause::Failover))
-}
-
-fn is_heard(inputs: &FlowInputs<'_>, path: &PathId) -> bool {
-    let policy = &inputs.state.policy;
-    policy.node_of_path(path).is_none_or(|node| freshness(policy, inputs.evidence, node) == Freshness::Fresh)
 }
 
 /// A gateway that is only cut off looks like a dead one, and still delivers the replies.

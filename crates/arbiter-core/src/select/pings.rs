@@ -12,7 +12,7 @@ use crate::plan::{Act, Situation};
 use crate::policy::Route;
 use crate::return_path::{is_signalled_by_pings, preferred_to};
 use crate::site_signal::Leaving;
-use crate::verdict::{Freshness, Grade, Judgement, freshness};
+use crate::verdict::{Grade, Judgement, is_path_heard};
 use std::collections::BTreeMap;
 
 /// Why the replies should leave a path.
@@ -63,11 +63,7 @@ impl<'a> Facts<'a> {
     }
 
     fn is_heard(&self, path: &PathId) -> bool {
-        let Situation { state, evidence, .. } = *self.situation;
-        state
-            .policy
-            .node_of_path(path)
-            .is_none_or(|node| freshness(&state.policy, evidence, node) == Freshness::Fresh)
+        is_path_heard(&self.situation.state.policy, self.situation.evidence, path)
     }
 
     fn can_withhold(&self, path: &PathId) -> bool {

@@ -1,7 +1,7 @@
 //! Whether a node's report is new enough to count.
 
 use crate::evidence::Evidence;
-use crate::ids::NodeId;
+use crate::ids::{NodeId, PathId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
@@ -31,6 +31,11 @@ pub fn freshness(policy: &Policy, evidence: &Evidence, node: NodeId) -> Freshnes
         None if evidence.listening_ms > limit_ms => Freshness::Stale { for_ms: evidence.listening_ms },
         None => Freshness::NotYet,
     }
+}
+
+/// Whether the node on the gateway of a path reports now. A path without a node has nobody to miss.
+pub fn is_path_heard(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
+    policy.node_of_path(path).is_none_or(|node| freshness(policy, evidence, node) == Freshness::Fresh)
 }
 
 /// Whether a node is down, and has not only stalled.

@@ -3,6 +3,8 @@
 use super::network::HOST;
 use super::{FAULTS, Hop, Network, SHOWN_MS, STEADY_MS, lose_connections};
 use crate::command::Cause;
+use crate::connections::{Pair, Record};
+use crate::evidence::Evidence;
 use crate::fixture::{a_route, gateway, route, tunnel};
 use crate::flow::{Flow, Traffic, Watch, WayBack};
 use crate::forwarded::{Packet, Role, Stage, TICK_MS};
@@ -199,6 +201,41 @@ fn a_host_that_was_silent_before_a_cut_shows_no_outage_after_it() {
 
     let [waiting, _] = cut_until_followed(network, &mut watch, SHOWN_MS);
     assert_eq!(waiting.flow, Flow::Unknown);
+}
+
+#[test]
+fn replies_to_users_end_a_failover_although_the_host_has_died_with_the_path() {
+    let (mut network, mut watch) = (Network::steady(), Watch::default());
+    watched(&mut network, &mut watch, SHOWN_MS, |_| false);
+
+    let cut = network.now;
+    network.is_first_tunnel_cut = true;
+    network.preferred = Some(2);
+
+    let flows = [false, true, false].map(|are_users_answered| {
+        let mut flow = Flow::Flows;
+        for _ in 0..SHOWN_MS / TICK_MS {
+            network.run(TICK_MS, |hop| hop.gateway == 1 || hop.is_for_host && hop.stage == Stage::Returned);
+            let mut seen = network.seen(&network.cluster).tunnel_down(1, network.now.since_ms(cut));
+            if are_users_answered {
+                answer_connection(&mut seen, 2);
+            }
+            flow = network.look(&mut watch, &seen)[&route(1)].flow;
+        }
+        flow
+    });
+    assert_eq!(flows, [Flow::Stopped, Flow::Unknown, Flow::Unknown]);
+}
+
+/// A client of the first route has just connected through this gateway.
+fn answer_connection(evidence: &mut Evidence, gateway: u64) {
+    evidence.node(gateway).connections.records = vec![Record {
+        pair: Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() },
+        attempted: Some(100),
+        answered: Some(100),
+        lost: None,
+        was_forwarded: true,
+    }];
 }
 
 #[test]
