@@ -45,9 +45,10 @@ fn time(ms: u64) -> Span {
 
 /// One line for an outage or a failover.
 pub fn say(disruption: &v1::Disruption) -> String {
-    let v1::Disruption { wall_ms, lasted_ms, routes, cause } = disruption;
+    let v1::Disruption { wall_ms, lasted_ms, routes, cause, ongoing } = disruption;
     let routes = name_list(routes.iter().map(String::as_str), NAMED);
     match lasted_ms {
+        Some(ms) if *ongoing => format!("{} {routes} for {} so far ({cause})", Utc(*wall_ms), HumanMs(*ms)),
         // Routes that return at different times have records of their own, with the same cause.
         Some(ms) => format!("{} {routes} for {} ({cause})", Utc(*wall_ms), HumanMs(*ms)),
         None => format!("{} {routes}: {cause}", Utc(*wall_ms)),
@@ -64,7 +65,7 @@ pub fn report(state: &ClusterState, period: Period, now: UnixMs) -> v1::Availabi
         from_wall_ms: summary.recorded.map(|it| it.from.0),
         to_wall_ms: summary.recorded.map(|it| it.to.0),
         routes,
-        outages: summary.outages.into_iter().map(write_disruption).collect(),
+        outages: summary.outages.into_iter().map(|outage| write_outage(outage, now)).collect(),
         failovers: summary.failovers.into_iter().map(write_disruption).collect(),
         failovers_forgotten_wall_ms: summary.failovers_forgotten_until.map(|at| at.0),
     }
@@ -84,11 +85,37 @@ fn write_route(route: &RouteAvailability) -> v1::RouteAvailability {
     }
 }
 
+fn write_outage(outage: Disruption, now: UnixMs) -> v1::Disruption {
+    v1::Disruption { ongoing: outage.period.to == now, ..write_disruption(outage) }
+}
+
 fn write_disruption(Disruption { period, routes, cause }: Disruption) -> v1::Disruption {
     v1::Disruption {
         wall_ms: period.from.0,
         lasted_ms: Some(period.ms()).filter(|ms| *ms > 0),
         routes: routes.into_iter().map(|route| route.0).collect(),
         cause,
+        ongoing: false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_that_has_not_ended_has_no_final_length() {
+        let outage = Disruption {
+            period: Period { from: UnixMs(0), to: UnixMs(40_000) },
+            routes: ["private-1".into()].into(),
+            cause: "no path works".to_owned(),
+        };
+
+        for (now, end) in
+            [(40_000, "for 40.0s so far (no path works)"), (41_000, "for 40.0s (no path works)")]
+        {
+            let line = say(&write_outage(outage.clone(), UnixMs(now)));
+            assert!(line.ends_with(end), "{line}");
+        }
     }
 }

@@ -15,6 +15,7 @@ pub fn month() -> AvailabilityReply {
         lasted_ms,
         routes: vec!["private-1".into()],
         cause: cause.into(),
+        ongoing: false,
     };
     let route = RouteAvailability {
         route: "private-1".into(),
