@@ -14,8 +14,10 @@ pub const LASTS_MS: u64 = 3_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Signal {
-    /// A route has left it. BFD or BGP may have told the router.
+    /// A route has left it, and BFD or BGP has told the router.
     Move,
+    /// A route has left it, and nothing has told the router. That says nothing of what it will do once it has BFD or BGP.
+    UntoldMove,
     WithheldPings,
 }
 

@@ -104,6 +104,7 @@ impl ClusterState {
         match signal {
             // That says nothing about the router.
             _ if reaction == Reaction::StaysWithOthers => {}
+            Signal::UntoldMove => {}
             Signal::Move => known.to_move = Some(reaction),
             Signal::WithheldPings => known.to_withheld_pings = Some(reaction),
         }

@@ -5,7 +5,7 @@ use arbiter_control::Control;
 use arbiter_control::provider::{Provider, Scope};
 use arbiter_core::command::{Applied, Record};
 use arbiter_core::ids::NodeId;
-use arbiter_core::site_signal::Reaction;
+use arbiter_core::site_signal::{Reaction, Signal};
 use arbiter_core::state::{ClusterState, Drill};
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -72,7 +72,11 @@ async fn watch_step(
             let is_cut_short = drill.withholds_pings && step.failure.is_some();
             let reaction = reaction.filter(|it| !(is_cut_short && matches!(it, Reaction::Follows { .. })));
 
-            let (path, signal) = (drill.start.clone(), drill.signal());
+            let signal = match drill.signal() {
+                Signal::Move if snapshot.plan.groups.is_untold(&drill.route) => Signal::UntoldMove,
+                signal => signal,
+            };
+            let path = drill.start.clone();
             let of_site = reaction.map(|reaction| Record::SiteReaction { path, signal, reaction });
             return Some(of_site.into_iter().chain([Record::DrillStep(step)]).collect());
         }

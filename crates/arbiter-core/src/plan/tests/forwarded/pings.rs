@@ -185,3 +185,14 @@ fn the_standby_is_blamed_only_for_replies_that_it_has_had() {
     network.run(SHOWN_MS, is_lost);
     assert!(is_blamed(&network));
 }
+
+#[test]
+fn only_a_router_that_was_told_of_a_move_is_known_to_ignore_it() {
+    for (signal, known) in [(Signal::UntoldMove, None), (Signal::Move, Some(Reaction::Stays))] {
+        let mut network = after_drill(None, false);
+        let records = vec![Record::SiteReaction { path: tunnel(1), signal, reaction: Reaction::Stays }];
+        network.cluster.applies(Command::Records { stamp: network.cluster.stamp(), records });
+
+        assert_eq!(network.cluster.state.reactions[&tunnel(1)].to_move, known);
+    }
+}
