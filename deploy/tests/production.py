@@ -112,7 +112,7 @@ FORMS["quick-start"] = [
     quick_start.aws_is_prepared_and_a_second_run_changes_nothing,
     quick_start.nodes_join_and_no_packet_is_lost,
     quick_start.receiver_gets_a_message,
-    quick_start.cluster_acts_and_passes_its_drill,
+    quick_start.cluster_acts_and_its_drill_finds_that_the_routers_do_not_follow,
     quick_start.script_ends_at_once_whoever_starts_it,
     quick_start.doctor_finds_the_nodes_that_have_lost_the_security_group,
     setting_up.gateways_are_ready_for_detours,

@@ -118,9 +118,14 @@ def receiver_gets_a_message(site: Installation):
     expect("a message has arrived", bool(site.aws.messages), True)
 
 
-def cluster_acts_and_passes_its_drill(site: Installation):
-    expect_words(follow(site, "4"), "passed")
-    expect("missing", missing(site), ["bfd", "restarts"])
+def unprovable(site: Installation) -> list[str]:
+    """Without IPsec in the kernel the tunnels are policy-based, and no ping proves a detour through them."""
+    return ["detour-proof"] if site.userland else []
+
+
+def cluster_acts_and_its_drill_finds_that_the_routers_do_not_follow(site: Installation):
+    expect_words(follow(site, "4"), "the route has moved, but")
+    expect("missing", missing(site), ["bfd", "restarts", "return-path", "return-path", *unprovable(site)])
 
 
 def script_ends_at_once_whoever_starts_it(site: Installation):
@@ -165,7 +170,7 @@ def routers_get_bfd_and_restarts_are_turned_on(site: Installation):
     until(120, lambda: site.data_centre.settled_ways() == len(ROUTERS))
     old_gateways.has_bfd.set()
     site.bring_home()
-    expect("missing", missing(site), [])
+    expect("missing", missing(site), unprovable(site))
 
 
 def gateway_that_drops_new_connections_is_left_and_refused(site: Installation):
