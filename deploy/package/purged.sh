@@ -30,7 +30,7 @@ for folder in /var/lib/route-arbiter /var/lib/route-arbiter-identity /var/lib/ro
 done
 # A drop-in can hold AWS keys, and has no unit any more.
 rm -rf /etc/systemd/system/arbiterd.service.d /etc/systemd/system/arbiterd-bfd.service.d /etc/systemd/system/arbiterd-policy.*
-rm -rf /etc/systemd/system/arbiterd-bgp.service.d /run/route-arbiter-bgp
+rm -rf /etc/systemd/system/arbiterd-bgp.service.d /run/route-arbiter-bgp /run/route-arbiter-helper
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
 fi
