@@ -1,8 +1,9 @@
 //! Writes a message of a stream as its difference from the one before it. `delta.proto` describes the form.
 //!
-//! At rest, two messages differ only in some counters, times and ages, each by a little. That takes two or three bytes for each number. A
-//! general compressor needs as many only to name the unchanged bytes between two numbers. This code knows no field, so messages can get new
-//! ones. If a field has come or gone, a general compressor does take over, with the message before as its dictionary.
+//! At rest, two messages differ only in some counters, times and ages, each by a little, and many by the same. That takes one to three
+//! bytes for each number. A general compressor needs as many only to name the unchanged bytes between two numbers. This code knows no
+//! field, so messages can get new ones. If a field has come or gone, a general compressor does take over, with the message before as its
+//! dictionary.
 
 use crate::v1::Delta;
 use lz4_flex::block::{
@@ -14,7 +15,7 @@ use tonic::metadata::MetadataValue;
 use tonic::{Response, Status};
 
 /// The metadata by which a reply says that its sender accepts the same messages as deltas.
-pub const OFFER: &str = "arbiter-deltas-2";
+pub const OFFER: &str = "arbiter-deltas-3";
 
 /// The paths of the calls that carry deltas.
 pub const CALLS: [&str; 2] = ["/arbiter.v1.RaftPeer/Heartbeats", "/arbiter.v1.ReportDeltas/Exchange"];
@@ -156,32 +157,60 @@ fn take_number(message: &mut &[u8]) -> Option<u64> {
     decode_varint(message).ok().filter(|number| encoded_len_varint(*number) == before - message.len())
 }
 
+/// A number that differs.
+struct Change {
+    /// The unchanged words before it.
+    gap: u32,
+    step: i64,
+}
+
 /// `None` if the messages differ in more than numbers.
-fn difference(mut old: &[u8], mut new: &[u8]) -> Option<Delta> {
-    let mut delta = Delta::default();
+fn changes(mut old: &[u8], mut new: &[u8]) -> Option<Vec<Change>> {
+    let mut changes = Vec::new();
     loop {
-        let gap = skip_equal_words(&mut old, &mut new);
+        let gap = skip_equal_words(&mut old, &mut new).try_into().ok()?;
         if old == new {
-            return Some(delta);
+            return Some(changes);
         }
 
-        delta.gaps.push(gap.try_into().ok()?);
-        delta.steps.push(take_number(&mut new)?.wrapping_sub(take_number(&mut old)?).cast_signed());
+        let step = take_number(&mut new)?.wrapping_sub(take_number(&mut old)?).cast_signed();
+        changes.push(Change { gap, step });
     }
 }
 
-/// Each change takes two bytes of the delta and adds at most nine to the message. So the limit of a delta bounds the memory.
+fn usual_step(changes: &[Change]) -> i64 {
+    let mut steps: Vec<i64> = changes.iter().map(|change| change.step).collect();
+    steps.sort_unstable();
+    steps.chunk_by(i64::eq).max_by_key(|equal| equal.len()).map_or(0, |equal| equal[0])
+}
+
+fn difference(old: &[u8], new: &[u8]) -> Option<Delta> {
+    let changes = changes(old, new)?;
+    let mut delta = Delta { usual_step: usual_step(&changes), ..Delta::default() };
+
+    for Change { gap, step } in changes {
+        let is_usual = step == delta.usual_step;
+        delta.gaps.push(gap.checked_mul(2)? + u32::from(is_usual));
+        if !is_usual {
+            delta.steps.push(step);
+        }
+    }
+    Some(delta)
+}
+
+/// Each change takes a byte of the delta and adds at most nine to the message. So the limit of a delta bounds the memory.
 fn apply(old: &[u8], delta: &Delta) -> Option<Vec<u8>> {
-    if delta.gaps.len() != delta.steps.len() {
-        return None;
+    let (mut new, mut rest) = (Vec::with_capacity(old.len() + delta.gaps.len()), old);
+    let mut steps = delta.steps.iter();
+
+    for gap in &delta.gaps {
+        let step = if gap % 2 == 1 { delta.usual_step } else { *steps.next()? };
+        new.extend_from_slice(take_words(&mut rest, gap / 2)?);
+        encode_varint(decode_varint(&mut rest).ok()?.wrapping_add_signed(step), &mut new);
     }
-    let (mut new, mut rest) = (Vec::with_capacity(old.len() + delta.steps.len()), old);
-    for (gap, step) in delta.gaps.iter().zip(&delta.steps) {
-        new.extend_from_slice(take_words(&mut rest, *gap)?);
-        encode_varint(decode_varint(&mut rest).ok()?.wrapping_add_signed(*step), &mut new);
-    }
+
     new.extend_from_slice(rest);
-    Some(new)
+    steps.next().is_none().then_some(new)
 }
 
 #[cfg(test)]
@@ -202,7 +231,7 @@ mod tests {
         let (mut writer, mut reader, mut deltas) = (DeltaWriter::default(), DeltaReader::new(64), 0);
         for message in all.iter().flat_map(|old| all.iter().flat_map(move |new| [old, new])) {
             let delta = writer.write_bytes(message.clone());
-            deltas += usize::from(!delta.steps.is_empty());
+            deltas += usize::from(!delta.gaps.is_empty());
             assert_eq!(reader.read_bytes(delta), Ok(message.as_slice()));
         }
         assert!(deltas > 500, "{deltas}");
@@ -221,10 +250,28 @@ mod tests {
         };
         assert_eq!(bytes(100, None), None);
         assert_eq!(bytes(100, None), Some(0));
-        assert_eq!(bytes(90, None), Some(6));
-        assert_eq!(bytes(190, None), Some(9));
+        assert_eq!(bytes(90, None), Some(5));
+        assert_eq!(bytes(190, None), Some(10));
         assert_eq!(bytes(190, Some("a new field")), None);
-        assert_eq!(bytes(290, Some("a new field")), Some(7));
+        assert_eq!(bytes(290, Some("a new field")), Some(6));
+    }
+
+    #[test]
+    fn a_number_that_changes_like_most_takes_one_byte() {
+        let bytes = |probes: u64| {
+            let (mut writer, mut reader) = (DeltaWriter::default(), DeltaReader::new(10_000));
+            let [_, second] = [1_000, 1_100].map(|now_ms| {
+                let probe = |number| v1::ReportedProbe { for_ms: now_ms + number, ..Default::default() };
+                let probes = (0..probes).map(probe).collect();
+                let report = v1::Report { seq: now_ms / 100, probes, ..Default::default() };
+
+                let delta = writer.write(&report);
+                assert_eq!(reader.read(delta.clone()), Ok(report));
+                delta.encoded_len()
+            });
+            second
+        };
+        assert_eq!(bytes(30) - bytes(20), 10);
     }
 
     #[test]
@@ -258,13 +305,14 @@ mod tests {
             reader.read_bytes(whole(old))?;
             reader.read::<v1::Echo>(Delta { gaps: gaps.to_vec(), steps: steps.to_vec(), ..Delta::default() })
         };
-        assert_eq!(after(&[8, 1], &[1], &[2]).map(|echo| echo.node), Ok(3));
+        assert_eq!(after(&[8, 1], &[2], &[2]).map(|echo| echo.node), Ok(3));
         assert_eq!(after(&[], &[0], &[1]), Err(BadDelta::Misfit));
-        assert_eq!(after(&[8, 1], &[2], &[1]), Err(BadDelta::Misfit));
-        assert_eq!(after(&[8, 1], &[u32::MAX], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[4], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[u32::MAX], &[]), Err(BadDelta::Misfit));
         assert_eq!(after(&[8, 1], &[0, 0], &[1]), Err(BadDelta::Misfit));
-        assert_eq!(after(&[8, 0x80], &[1], &[1]), Err(BadDelta::Misfit));
-        assert_eq!(after(&[8, 1], &[1], &[i64::MIN]), Err(BadDelta::TooLong { bytes: 11, limit: 4 }));
+        assert_eq!(after(&[8, 1], &[3], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 0x80], &[2], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[2], &[i64::MIN]), Err(BadDelta::TooLong { bytes: 11, limit: 4 }));
         assert_eq!(after(&[0; 5], &[], &[]), Err(BadDelta::TooLong { bytes: 5, limit: 4 }));
         assert!(matches!(after(&[8, 1], &[0], &[-8]), Err(BadDelta::Unreadable(_))));
     }

@@ -14,9 +14,13 @@ fn as_deltas(bytes: &[u8]) {
     let (mut writer, mut reader) = (DeltaWriter::default(), DeltaReader::new(bytes.len() + 8));
     assert_eq!(reader.read_bytes(writer.write_bytes(bytes.to_vec())), Ok(bytes));
     let change = |pair: &[u8]| (u32::from(pair[0] / 4), i64::from(pair[1].cast_signed()));
-    let (gaps, steps) = bytes.rchunks_exact(2).take(3).map(change).unzip();
+    let changes: Vec<_> = bytes.rchunks_exact(2).take(3).map(change).collect();
+    let gaps = changes.iter().map(|(gap, _)| *gap).collect();
+    let steps = changes.iter().filter(|(gap, _)| gap % 2 == 0).map(|(_, step)| *step).collect();
+    let usual_step = changes.first().map_or(0, |(_, step)| *step);
+
     let packed = bytes.last().is_some_and(|last| last % 4 == 0).then(|| bytes.to_vec());
-    if let Ok(changed) = reader.read_bytes(v1::Delta { gaps, steps, packed, whole: None }) {
+    if let Ok(changed) = reader.read_bytes(v1::Delta { gaps, steps, usual_step, packed, whole: None }) {
         writer.write_bytes(changed.to_vec());
         assert_eq!(
             reader.read_bytes(writer.write_bytes(bytes.to_vec())),
