@@ -194,7 +194,7 @@ def drill_fails_if_the_second_router_does_not_announce_the_vpc(site: Installatio
     start_connections(site)
     drill = site.cluster.ask("drill", "private-1", "--yes")
     expect(not drill["passed"], f"the drill fails: {drill}")
-    expect("still answers through tunnel-1" in json.dumps(site.cluster.ask("history")), "the history says why")
+    expect("still replies through tunnel-1" in json.dumps(site.cluster.ask("history")), "the history says why")
 
     site.hosts["router-2"].run("birdc enable site")
     eventually(90, lambda: kernel_forms.answers_are_home(site.hosts["site"]))
