@@ -66,15 +66,17 @@ def also_reading(paths: tuple[str, ...], lane: Lane) -> Lane:
     return [replace(step, still_read=step.still_read + paths) for step in lane]
 
 
+def built_from(packages: tuple[str, ...], lane: Lane) -> Lane:
+    """These steps run no other Rust code."""
+    return also_reading(workspace.manifests(), ignoring(RUST_TESTS + workspace.besides(*packages), lane))
+
+
 def with_real_programs(lane: Lane, *others: str) -> Lane:
-    """These steps run the product, the lab and the packages in `others`, and no other Rust code."""
-    return ignoring(RUST_TESTS + workspace.besides(*REAL_PROGRAMS, *others), lane)
+    return built_from(REAL_PROGRAMS + others, lane)
 
 
 def simulating(package: str, lane: Lane) -> Lane:
-    """These steps run this package alone."""
-    unread = (*MANUAL, *RUST_TESTS, *workspace.besides(package), "scripts/*", "deploy/*")
-    return also_reading(READ_BY_SIMULATION, ignoring(unread, lane))
+    return built_from((package,), also_reading(READ_BY_SIMULATION, ignoring((*MANUAL, "scripts/*", "deploy/*"), lane)))
 
 
 def optimised(name: str, command: str, group: str | None = None) -> Step:

@@ -284,6 +284,7 @@ class Catalogue(unittest.TestCase):
             "crates/arbiterctl/src/main.rs": real,
             "tests/lab/src/main.rs": real,
             "tests/bench/src/main.rs": ["bench-day"],
+            "tests/bench/explanations.toml": ["bench-day"],
             "tests/sim/src/main.rs": ["scoreboard-init"],
             "tests/sim/scoreboard/failing.tsv": ["harm-blip", "scoreboard-init"],
             "scripts/sim": real + simulated,

@@ -30,6 +30,11 @@ def built_from(package: str) -> frozenset[str]:
 
 
 def besides(*packages: str) -> tuple[str, ...]:
-    """Patterns for the files of all packages that these are not built from. Manifests are left out: they can turn on shared features."""
+    """Patterns for the files of all packages that these are not built from."""
     others = set(members().values()).difference(*map(built_from, packages))
-    return tuple(f"{folder}/{files}" for folder in sorted(others) for files in ("*/*", "*.rs"))
+    return tuple(f"{folder}/*" for folder in sorted(others))
+
+
+def manifests() -> tuple[str, ...]:
+    """Each of them can turn on a feature of a library that all packages share."""
+    return tuple(f"{folder}/Cargo.toml" for folder in members().values())
