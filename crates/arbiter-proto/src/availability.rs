@@ -3,7 +3,7 @@
 use crate::lists::List;
 use crate::v1;
 use crate::words::{Span, Style, or_dash};
-use arbiter_core::availability::{Disruption, Period, RouteAvailability};
+use arbiter_core::availability::{Disruption, Outage, Period, RouteAvailability};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::{HumanMs, UnixMs, Utc};
 use arbiter_core::words::name_list;
@@ -65,7 +65,7 @@ pub fn report(state: &ClusterState, period: Period, now: UnixMs) -> v1::Availabi
         from_wall_ms: summary.recorded.map(|it| it.from.0),
         to_wall_ms: summary.recorded.map(|it| it.to.0),
         routes,
-        outages: summary.outages.into_iter().map(|outage| write_outage(outage, now)).collect(),
+        outages: summary.outages.into_iter().map(write_outage).collect(),
         failovers: summary.failovers.into_iter().map(write_disruption).collect(),
         failovers_forgotten_wall_ms: summary.failovers_forgotten_until.map(|at| at.0),
     }
@@ -85,8 +85,8 @@ fn write_route(route: &RouteAvailability) -> v1::RouteAvailability {
     }
 }
 
-fn write_outage(outage: Disruption, now: UnixMs) -> v1::Disruption {
-    v1::Disruption { ongoing: outage.period.to == now, ..write_disruption(outage) }
+fn write_outage(Outage { record, is_ongoing }: Outage) -> v1::Disruption {
+    v1::Disruption { ongoing: is_ongoing, ..write_disruption(record) }
 }
 
 fn write_disruption(Disruption { period, routes, cause }: Disruption) -> v1::Disruption {
@@ -105,16 +105,16 @@ mod tests {
 
     #[test]
     fn an_outage_that_has_not_ended_has_no_final_length() {
-        let outage = Disruption {
+        let record = Disruption {
             period: Period { from: UnixMs(0), to: UnixMs(40_000) },
             routes: ["private-1".into()].into(),
             cause: "no path works".to_owned(),
         };
 
-        for (now, end) in
-            [(40_000, "for 40.0s so far (no path works)"), (41_000, "for 40.0s (no path works)")]
+        for (is_ongoing, end) in
+            [(true, "for 40.0s so far (no path works)"), (false, "for 40.0s (no path works)")]
         {
-            let line = say(&write_outage(outage.clone(), UnixMs(now)));
+            let line = say(&write_outage(Outage { record: record.clone(), is_ongoing }));
             assert!(line.ends_with(end), "{line}");
         }
     }

@@ -10,4 +10,4 @@ mod tests;
 
 pub use ledger::{Disruption, Ledger};
 pub use period::Period;
-pub use summary::{RouteAvailability, Summary};
+pub use summary::{Outage, RouteAvailability, Summary};

@@ -15,8 +15,15 @@ pub struct Summary {
     pub failovers_forgotten_until: Option<UnixMs>,
     pub routes: Vec<RouteAvailability>,
     /// Cut to the period, the oldest first.
-    pub outages: Vec<Disruption>,
+    pub outages: Vec<Outage>,
     pub failovers: Vec<Disruption>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Outage {
+    pub record: Disruption,
+    /// It has not ended, and the period reaches to the present. So its length is not final.
+    pub is_ongoing: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,7 +62,8 @@ impl Ledger {
             records.failovers.records.iter().filter(|it| is_within(it.period.from)).cloned().collect();
 
         let targets = Targets::of(policy);
-        let (stops, moves) = (by_route(&outages), by_route(&failovers));
+        let stops = by_route(outages.iter().map(|outage| &outage.record));
+        let moves = by_route(failovers.iter());
         let routes = policy.routes.iter().filter_map(|route| {
             let added = records.added.get(&route.id).copied().unwrap_or_default();
             let life = recorded.within(Period { from: added, to: now })?;
@@ -85,29 +93,32 @@ impl Ledger {
     }
 
     /// The outages within a period. Those of the same routes that overlap are one: several nodes have seen it.
-    fn outages(&self, period: Period, now: UnixMs) -> Vec<Disruption> {
-        let past = self.records.outages.records.iter().map(|it| (it.period, it));
-        let open = self.records.open.iter().map(|it| (Period { to: now, ..it.period }, it));
-        let mut all: Vec<_> =
-            past.chain(open).filter_map(|(whole, it)| Some((whole.within(period)?, it))).collect();
-        all.sort_by_key(|(part, _)| *part);
+    fn outages(&self, period: Period, now: UnixMs) -> Vec<Outage> {
+        let past = self.records.outages.records.iter().map(|it| (it.period, it, false));
+        let open = self.records.open.iter().map(|it| (Period { to: now, ..it.period }, it, period.to == now));
+        let mut all: Vec<_> = past
+            .chain(open)
+            .filter_map(|(whole, record, is_ongoing)| Some((whole.within(period)?, record, is_ongoing)))
+            .collect();
+        all.sort_by_key(|(part, ..)| *part);
 
-        let mut joined: Vec<Disruption> = Vec::new();
+        let mut joined: Vec<Outage> = Vec::new();
         let mut newest: BTreeMap<&BTreeSet<RouteId>, usize> = BTreeMap::new();
-        for (part, outage) in all {
-            let before = newest.get(&outage.routes).and_then(|place| joined.get_mut(*place));
-            if let Some(before) = before.filter(|before| part.from <= before.period.to) {
-                before.period.to = before.period.to.max(part.to);
+        for (part, record, is_ongoing) in all {
+            let before = newest.get(&record.routes).and_then(|place| joined.get_mut(*place));
+            if let Some(before) = before.filter(|before| part.from <= before.record.period.to) {
+                before.record.period.to = before.record.period.to.max(part.to);
+                before.is_ongoing |= is_ongoing;
             } else {
-                newest.insert(&outage.routes, joined.len());
-                joined.push(Disruption { period: part, ..outage.clone() });
+                newest.insert(&record.routes, joined.len());
+                joined.push(Outage { record: Disruption { period: part, ..record.clone() }, is_ongoing });
             }
         }
         joined
     }
 }
 
-fn by_route(records: &[Disruption]) -> BTreeMap<&RouteId, Vec<Period>> {
+fn by_route<'a>(records: impl Iterator<Item = &'a Disruption>) -> BTreeMap<&'a RouteId, Vec<Period>> {
     let mut periods: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for record in records {
         for route in &record.routes {

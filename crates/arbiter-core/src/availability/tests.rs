@@ -49,6 +49,19 @@ fn each_route_has_its_own_part_of_an_outage() {
 }
 
 #[test]
+fn only_an_outage_that_has_not_ended_is_ongoing() {
+    let mut ledger = ledger(100..=200);
+    ledger.set_stopped(&routes(&["private-1"]), |_| at(110), "one tunnel");
+    ledger.set_stopped(&routes(&["private-1", "private-2"]), |_| at(115), "both");
+    ledger.set_stopped(&routes(&["private-2"]), |_| at(200), "it ends with the newest entry");
+
+    for (until, expected) in [(1_000, [false, true]), (150, [false, false])] {
+        let outages = ledger.summary(&policy(), period(0, until), at(200)).outages;
+        assert_eq!(outages.iter().map(|it| it.is_ongoing).collect::<Vec<_>>(), expected, "{until}");
+    }
+}
+
+#[test]
 fn routes_of_one_record_keep_their_own_times() {
     let first_and_second =
         |first, second| move |route: &RouteId| at(if route.as_str() == "private-1" { first } else { second });

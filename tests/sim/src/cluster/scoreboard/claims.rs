@@ -95,7 +95,10 @@ impl Listener {
         let Summary { routes, outages, .. } = snapshot.state.availability_within(period, period.to);
 
         for (route, claims) in all_subnets(&sim.policy).zip(&mut self.of_subnets) {
-            let own = outages.iter().filter(|outage| outage.routes.contains(&route.id));
+            let own = outages
+                .iter()
+                .map(|outage| &outage.record)
+                .filter(|outage| outage.routes.contains(&route.id));
             claims.outages =
                 own.map(|outage| outage.period.from.0 - began..outage.period.to.0 - began).collect();
 
