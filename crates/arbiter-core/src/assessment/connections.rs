@@ -63,14 +63,19 @@ pub(super) fn add(
 /// Without a loss, the replies to users matter only if a move may be undone, or if no probe shows that a failover has worked.
 fn is_move_in_question(all: &ByPath, state: &ClusterState) -> bool {
     let may_be_undone = |it: &Assignment| it.cause == Some(Cause::UnknownGrace) || it.has_left_a_loss();
-    let is_unproven = |route: &RouteId, it: &Assignment| {
-        let probes = || all.get(&it.path)?.routes.get(route);
-        it.cause == Some(Cause::Failover)
-            && matches!(probes(), Some(Assessment::Unmeasured(Gap::HostSilent { .. })))
-    };
 
     state.has_open_trial()
-        || state.assignments.iter().any(|(route, it)| may_be_undone(it) || is_unproven(route, it))
+        || state
+            .assignments
+            .iter()
+            .any(|(route, it)| may_be_undone(it) || is_unproven_failover(all, route, it))
+}
+
+/// The probed host has not replied to the route on its new path.
+fn is_unproven_failover(all: &ByPath, route: &RouteId, assignment: &Assignment) -> bool {
+    let probes = || all.get(&assignment.path)?.routes.get(route);
+    assignment.cause == Some(Cause::Failover)
+        && matches!(probes(), Some(Assessment::Unmeasured(Gap::HostSilent { .. })))
 }
 
 /// Whether anything may still bring a route's replies after it. A site that nothing signals sees no reason to leave a tunnel that works.
