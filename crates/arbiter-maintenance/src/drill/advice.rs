@@ -40,9 +40,12 @@ fn next_step(snapshot: &Snapshot, route: &RouteId, path: &PathId) -> Option<Stri
     let policy = &snapshot.state.policy;
     let known = snapshot.state.reactions.get(path).copied().unwrap_or_default();
     if !snapshot.plan.groups.is_untold(route) {
-        let step =
-            "make the router's routes to the VPC depend on its BFD or BGP session: docs/router-examples.md";
-        return (known.to_move == Some(Reaction::Stays)).then(|| step.to_owned());
+        return (known.to_move == Some(Reaction::Stays)).then(|| {
+            format!(
+                "make the router's routes to the VPC depend on its BFD or BGP session (docs/router-examples.md), \
+                 then repeat `arbiterctl drill {route}`"
+            )
+        });
     }
 
     let has_host = policy.has_probed_hosts();
