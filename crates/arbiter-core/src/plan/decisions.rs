@@ -8,7 +8,9 @@ use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Path, Route, Target};
 use crate::select::{Groups, Hold};
-use crate::state::ClusterState;
+use crate::state::{Assignment, ClusterState};
+use crate::time::LogMs;
+use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -178,22 +180,44 @@ impl Plan {
     /// Whether the site replies to a route through `other`, and not through the path that it uses. Until probes show that, a site
     /// that nothing keeps from that path is taken to do so if no replies come where the route is.
     pub(crate) fn is_answered_through(&self, route: &RouteId, other: &Path, used: &PathId) -> bool {
-        let assessed = |path| self.paths.get(path).map(|judged| &judged.assessed);
-        let replies = |path| assessed(path)?.replies(route);
-        let has_none = replies(used) == Some(Replies::Missing);
-
-        match replies(&other.id) {
+        match self.replies(route, &other.id) {
             Some(Replies::OfRouter | Replies::OfHost) => true,
-            Some(Replies::Partial) => has_none,
+            Some(Replies::Partial) => self.replies(route, used) == Some(Replies::Missing),
             Some(Replies::Missing | Replies::Relayed) => false,
             None => {
-                let users = assessed(used).and_then(|assessed| assessed.connections.get(route));
-                let lacks_replies = users.is_some_and(|users| {
-                    users.lack_return_traffic || users.has_losses && !users.has_newer_reply
-                });
-                (self.groups.is_untold(route) || other.gateway.is_none()) && (has_none || lacks_replies)
+                (self.groups.is_untold(route) || other.gateway.is_none()) && self.lacks_replies(route, used)
             }
         }
+    }
+
+    /// Whether the site has had the time to follow a route, and still replies through `other` instead. A session proves no more than that a
+    /// router hears the signal: its filters may drop it, or its routes may not depend on it.
+    pub(crate) fn has_site_stayed(
+        &self,
+        route: &RouteId,
+        other: &PathId,
+        at: &Assignment,
+        now: LogMs,
+    ) -> bool {
+        let settled_ms = now.since_ms(at.called()).saturating_sub(SITE_FOLLOWS_MS);
+        let answered = self.paths.get(other).and_then(|judged| judged.assessed.answered.get(route));
+        let replies_there = answered.is_some_and(|answered| {
+            matches!(answered.replies, Replies::OfRouter | Replies::OfHost) && answered.age_ms < settled_ms
+        });
+
+        replies_there && self.lacks_replies(route, &at.path)
+    }
+
+    fn replies(&self, route: &RouteId, path: &PathId) -> Option<Replies> {
+        self.paths.get(path)?.assessed.replies(route)
+    }
+
+    /// Whether the probes or the users of a route get no replies on the path that it uses.
+    fn lacks_replies(&self, route: &RouteId, used: &PathId) -> bool {
+        let users = self.paths.get(used).and_then(|judged| judged.assessed.connections.get(route));
+        self.replies(route, used) == Some(Replies::Missing)
+            || users
+                .is_some_and(|users| users.lack_return_traffic || users.has_losses && !users.has_newer_reply)
     }
 
     /// Whether the path is `Up` or `Unknown`.

@@ -287,10 +287,15 @@ impl Case<'_, '_> {
 
     /// Whether the move undoes a failover that the site has not followed.
     fn rejoins_replies(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
+        let (plan, route) = (&self.plan, &self.route.id);
         let home = self.situation.state.policy.path(to);
-        (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback)
-            && self.plan.groups.is_untold(&self.route.id)
-            && home.is_some_and(|home| self.plan.is_answered_through(&self.route.id, home, &assignment.path))
+        let has_stayed = if plan.groups.is_untold(route) {
+            home.is_some_and(|home| plan.is_answered_through(route, home, &assignment.path))
+        } else {
+            plan.has_site_stayed(route, to, assignment, self.situation.now)
+        };
+
+        (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback) && has_stayed
     }
 
     /// Alarms of a route that stays.

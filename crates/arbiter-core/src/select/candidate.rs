@@ -123,7 +123,14 @@ impl<'a> Subject<'a> {
         };
 
         let preferred = return_path::preferred_to(self.route, id).iter();
-        preferred.filter(|other| keeps_replies(other) && self.plan.is_up(other)).count()
+        let up = preferred.filter(|other| self.plan.is_up(other));
+        up.filter(|other| keeps_replies(other) || self.has_site_stayed(other, id)).count()
+    }
+
+    /// Whether the route uses the path `id`, and its site has not heeded the signal to leave the other one.
+    fn has_site_stayed(&self, other: &PathId, id: &PathId) -> bool {
+        let here = self.assignment().filter(|at| at.path == *id && self.group.site != Site::BehindNat);
+        here.is_some_and(|at| self.plan.has_site_stayed(&self.route.id, other, at, self.situation.now))
     }
 }
 

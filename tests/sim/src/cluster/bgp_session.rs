@@ -24,6 +24,8 @@ pub enum RouterMode {
     Normal,
     /// It neither accepts nor sends any (RFC 8212).
     WithoutPolicy,
+    /// It sends its own, and its prefix list drops the gateway's. Nothing tells the gateway so.
+    DropsPrefixes,
     /// It tags its own, and the site takes the gateway's only if there are no others (RFC 8326).
     ShutsDown,
     /// The same at a site without a policy for the community: there, even another router's last resort is preferred.
@@ -148,7 +150,9 @@ impl BgpSession {
 
     const fn networks(&self, step: Step) -> SiteNetworks {
         match (step.router_mode, self.at_gateway) {
-            (RouterMode::Normal, _) if step.router_has_lan => SiteNetworks::Announced,
+            (RouterMode::Normal | RouterMode::DropsPrefixes, _) if step.router_has_lan => {
+                SiteNetworks::Announced
+            }
             (RouterMode::ShutsDown | RouterMode::ShutsDownBelowLastResorts, _) if step.router_has_lan => {
                 SiteNetworks::ShuttingDown
             }

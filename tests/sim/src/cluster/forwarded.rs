@@ -1,5 +1,6 @@
 //! What becomes of a gateway's forwarded probes. The product's own task sends them.
 
+use super::bgp_session::RouterMode;
 use super::installation::{PROBED_HOST, is_router};
 use super::packets::{World, site_of};
 use super::partial::{self, Exchange};
@@ -85,7 +86,9 @@ impl Kernel {
     fn way_back(&self, world: &World, target: Ipv4Addr, exchange: Exchange<'_>) -> Option<usize> {
         let Exchange { table, site, .. } = exchange;
         let trusts_tunnel = world.sites[site].trusts.as_ref().is_none_or(|trusts| trusts[self.gateway]);
-        let has_own_route = world.sites[site].learnt.is_empty()
+        let drops_prefixes =
+            self.sim.truth.router_mode(GATEWAYS[self.gateway], site) == RouterMode::DropsPrefixes;
+        let has_own_route = (world.sites[site].learnt.is_empty() || drops_prefixes)
             && !world.gateways[self.gateway].withdrawn[site]
             && trusts_tunnel;
         let is_alone = !self.sim.truth.has_lan(GATEWAYS[self.gateway], site);

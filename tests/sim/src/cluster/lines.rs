@@ -280,6 +280,7 @@ impl Lines {
                 trusts,
                 learnt: Arc::clone(&inner.learnt[number]),
                 falls_back_to_bfd: site.falls_back_to_bfd,
+                ignores_bfd: site.has_sessions && site.routers == Routers::NeverLearn,
                 sees_only_gateways: site.routers == Routers::SeeOnlyGateways,
             }
         })
@@ -316,7 +317,7 @@ impl Lines {
                         shutting_down.extend(route);
                         is_below_last_resorts = true;
                     }
-                    RouterMode::WithoutPolicy => {}
+                    RouterMode::WithoutPolicy | RouterMode::DropsPrefixes => {}
                 }
             }
 

@@ -109,6 +109,8 @@ pub struct Site {
     pub learnt: Arc<BTreeMap<String, Vec<BgpRoute>>>,
     /// Without such a route, the routers go by `trusts`.
     pub falls_back_to_bfd: bool,
+    /// The routers have sessions, and no route depends on them.
+    pub ignores_bfd: bool,
     /// The gateways masquerade, so none of the routes above counts.
     pub sees_only_gateways: bool,
 }
@@ -357,7 +359,9 @@ impl World {
             }
         }
 
-        let mut offered = order.clone().filter(|gateway| !self.gateways[*gateway].withdrawn[site]);
+        let ignores_bfd = self.sites[site].ignores_bfd;
+        let mut offered =
+            order.clone().filter(|gateway| ignores_bfd || !self.gateways[*gateway].withdrawn[site]);
 
         match trusts {
             Some(trusts) => offered.find(|gateway| trusts[*gateway]).or(order.next()),

@@ -24,6 +24,14 @@ fn a_sample_of_the_other_cells_is_as_recorded() {
     assert_eq!(objections(Cell::all().unwrap().into_iter().rev().step_by(ONE_IN)).unwrap(), [""; 0]);
 }
 
+#[test]
+fn a_cut_at_routers_that_ignore_the_signal_does_no_harm_and_is_told_truthfully() {
+    for site in ["bfd", "bgp"] {
+        let cell = format!("init/{site}/signal-ignored-then-cut/firewalls/connecting/2");
+        assert_eq!(score(cell.parse().unwrap()).unwrap().findings, [].into(), "{cell}");
+    }
+}
+
 const DEAD: &str = "init/pings/gateway-dead/firewalls/idle/2";
 const CUT_OFF: &str = "init/pings/node-cut-off/firewalls/idle/2";
 

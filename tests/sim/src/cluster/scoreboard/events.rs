@@ -60,6 +60,8 @@ pub enum Trouble {
     ProbedHostDown,
     /// Each tunnel's ping has two hosts as targets, and the first one is off.
     FirstTargetDown,
+    /// The routers have sessions, but their prefix lists drop all announcements, and their static routes do not depend on BFD.
+    SignalIgnored,
     Filter(Filter),
 }
 
@@ -194,6 +196,10 @@ pub static EVENTS: &[Event] = &[
     fault("daemon-hangs-then-other-cut", &[at_home(Defect::DaemonHangs, LONG_MS), OTHER_CUT]),
     fault("node-stopped-then-cut", &[at_home(Defect::NodeStopped, 100_000), cut_at(15_000, 80_000)]),
     Event { has_slow_routers: true, ..fault("gateway-dead-site-slow", &[at_home(Defect::HostDead, 90_000)]) },
+    Event {
+        always: Some(Trouble::SignalIgnored),
+        ..fault("signal-ignored-then-cut", &[at_home(Defect::LinkCut, USUAL_MS)])
+    },
     // Planned.
     drain("drain", &[]),
     Event { name: "reboot", order: Some(Order::Reboot), ..NOTHING },
@@ -241,9 +247,14 @@ impl Event {
         self.always.into_iter().chain(self.spans.iter().map(|span| span.trouble))
     }
 
+    pub fn ignores_signal(&self) -> bool {
+        self.always == Some(Trouble::SignalIgnored)
+    }
+
     pub fn can_occur(&self, installation: Installation, site: SiteKind) -> bool {
         let meets_something = |trouble| match trouble {
             Trouble::Gateway(_, Defect::BirdStopped) => site == SiteKind::Bgp,
+            Trouble::SignalIgnored => matches!(site, SiteKind::Bfd | SiteKind::Bgp),
             // The nodes open the tunnel of a shared address themselves.
             Trouble::Gateway(_, Defect::TunnelClosed | Defect::DaemonHangs) => {
                 installation != Installation::Example

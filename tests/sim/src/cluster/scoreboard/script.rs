@@ -2,6 +2,7 @@
 
 use super::events::{AWAY_MS, Defect, Event, HOME, ORDERED_AT_MS, Order, Span, Trouble};
 use super::setup::{PING_TARGETS, PINGS_FALL_MS};
+use crate::cluster::bgp_session::RouterMode;
 use crate::cluster::nemesis::others;
 use crate::cluster::partial::{Dropped, PartialFault};
 use crate::cluster::policy::GATEWAYS;
@@ -67,6 +68,10 @@ pub fn switch(sim: &Sim, trouble: Trouble, is_on: bool) {
         Trouble::SiteDark => sim.filters.set_blocked(tables.collect()),
         Trouble::ProbedHostDown => sim.truth.set_route_target_dead(is_on),
         Trouble::FirstTargetDown => sim.truth.set_target_off(PING_TARGETS[0], is_on),
+        Trouble::SignalIgnored => {
+            let mode = if is_on { RouterMode::DropsPrefixes } else { RouterMode::Normal };
+            GATEWAYS.iter().for_each(|node| sim.truth.set_router_mode(*node, 0, mode));
+        }
         Trouble::Filter(filter) => sim.filters.set(filter, is_on),
     }
 }

@@ -114,7 +114,7 @@ impl Setup {
     /// Routers that need the cluster to tell them of a dead tunnel get the benefit of the doubt: they find out as fast as with BFD.
     pub fn with_static_routes(&self) -> Surroundings {
         let mut site = self.site();
-        if site.speaks_bgp() {
+        if site.speaks_bgp() && !self.cell.event.ignores_signal() {
             site = Site { routers: Routers::SpeakBfd, has_sessions: true, bgp_networks: [].into(), ..site };
         }
         Surroundings { lines: Some(self.lines(site)), link: None, lends_addresses: false, counters: None }
@@ -132,6 +132,7 @@ impl Setup {
             SiteKind::Bfd | SiteKind::Bgp | SiteKind::DirectConnect | SiteKind::TwoSites
         ) && policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd);
         let routers = match self.cell.site {
+            _ if self.cell.event.ignores_signal() => Routers::NeverLearn,
             _ if has_sessions => Routers::SpeakBfd,
             SiteKind::Pings if self.cell.event.has_slow_routers => PINGING_SLOWLY,
             SiteKind::Pings | SiteKind::DrilledPings => PINGING,

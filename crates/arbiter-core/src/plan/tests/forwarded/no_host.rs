@@ -1,6 +1,6 @@
 //! Forwarded probes that end at the router, because the policy names no host of the site.
 
-use super::{Hop, Network, SHOWN_MS, STEADY_MS, evidence};
+use super::{Hop, Network, SHOWN_MS, STEADY_MS, evidence, lose_connections};
 use crate::command::{Cause, Operation, TrialResult};
 use crate::connections::{Pair, Record, Sample};
 use crate::fixture::{route, tunnel};
@@ -17,6 +17,20 @@ fn without_host() -> Network {
     Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = Some(ForwardedProbes::default());
     assert_eq!(network.run(STEADY_MS, |_| false), []);
     network
+}
+
+#[test]
+fn a_route_returns_early_to_a_signalled_site_only_if_its_users_get_no_replies() {
+    proves("choose.rejoins-replies");
+    let mut network = Network { is_first_tunnel_cut: true, ..without_host() };
+    assert_eq!(network.run(500, |_| false), [Cause::Failover; 2]);
+    network.is_first_tunnel_cut = false;
+    assert_eq!(network.run(2 * SHOWN_MS, |_| false), []);
+
+    let mut failing = network.seen(&network.cluster);
+    lose_connections(&mut failing);
+    failing.node(2).connections = std::mem::take(&mut failing.node(1).connections);
+    assert_eq!(network.cluster.action_for(1, &failing), Some((tunnel(1), Cause::Failback)));
 }
 
 #[test]
