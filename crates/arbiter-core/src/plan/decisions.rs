@@ -7,6 +7,7 @@ use crate::follow::Preference;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Path, Route, Target};
+use crate::return_path::Site;
 use crate::select::{Groups, Hold};
 use crate::state::{Assignment, ClusterState};
 use crate::time::LogMs;
@@ -190,22 +191,26 @@ impl Plan {
         }
     }
 
-    /// Whether the site has had the time to follow a route, and still replies through `other` instead. A session proves no more than that a
-    /// router hears the signal: its filters may drop it, or its routes may not depend on it.
-    pub(crate) fn has_site_stayed(
-        &self,
-        route: &RouteId,
-        other: &PathId,
-        at: &Assignment,
-        now: LogMs,
-    ) -> bool {
-        let settled_ms = now.since_ms(at.called()).saturating_sub(SITE_FOLLOWS_MS);
-        let answered = self.paths.get(other).and_then(|judged| judged.assessed.answered.get(route));
-        let replies_there = answered.is_some_and(|answered| {
-            matches!(answered.replies, Replies::OfRouter | Replies::OfHost) && answered.age_ms < settled_ms
-        });
+    /// Whether the site has not followed a route, and still replies through `other`.
+    ///
+    /// A session proves no more than that a router hears the signal: its filters may drop it, or its routes may not depend on it. So a
+    /// signalled site is measured too, after its time to follow.
+    pub(crate) fn has_site_stayed(&self, route: &RouteId, other: &Path, at: &Assignment, now: LogMs) -> bool {
+        match self.groups.site(route) {
+            None | Some(Site::BehindNat) => false,
+            Some(Site::Untold) => self.is_answered_through(route, other, &at.path),
+            Some(Site::FollowsRoute | Site::FollowsGroup) => {
+                let settled_ms = now.since_ms(at.called()).saturating_sub(SITE_FOLLOWS_MS);
+                self.has_replied_within(route, &other.id, settled_ms) && self.lacks_replies(route, &at.path)
+            }
+        }
+    }
 
-        replies_there && self.lacks_replies(route, &at.path)
+    fn has_replied_within(&self, route: &RouteId, path: &PathId, within_ms: u64) -> bool {
+        let answered = self.paths.get(path).and_then(|judged| judged.assessed.answered.get(route));
+        answered.is_some_and(|answered| {
+            matches!(answered.replies, Replies::OfRouter | Replies::OfHost) && answered.age_ms < within_ms
+        })
     }
 
     fn replies(&self, route: &RouteId, path: &PathId) -> Option<Replies> {

@@ -287,15 +287,10 @@ impl Case<'_, '_> {
 
     /// Whether the move undoes a failover that the site has not followed.
     fn rejoins_replies(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
-        let (plan, route) = (&self.plan, &self.route.id);
-        let home = self.situation.state.policy.path(to);
-        let has_stayed = if plan.groups.is_untold(route) {
-            home.is_some_and(|home| plan.is_answered_through(route, home, &assignment.path))
-        } else {
-            plan.has_site_stayed(route, to, assignment, self.situation.now)
-        };
-
-        (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback) && has_stayed
+        let Situation { state, now, .. } = *self.situation;
+        let home = state.policy.path(to);
+        (assignment.cause, cause) == (Some(Cause::Failover), Cause::Failback)
+            && home.is_some_and(|home| self.plan.has_site_stayed(&self.route.id, home, assignment, now))
     }
 
     /// Alarms of a route that stays.

@@ -129,8 +129,10 @@ impl<'a> Subject<'a> {
 
     /// Whether the route uses the path `id`, and its site has not heeded the signal to leave the other one.
     fn has_site_stayed(&self, other: &PathId, id: &PathId) -> bool {
-        let here = self.assignment().filter(|at| at.path == *id && self.group.site != Site::BehindNat);
-        here.is_some_and(|at| self.plan.has_site_stayed(&self.route.id, other, at, self.situation.now))
+        let Situation { state, now, .. } = *self.situation;
+        let here = self.assignment().filter(|at| at.path == *id);
+        here.zip(state.policy.path(other))
+            .is_some_and(|(at, other)| self.plan.has_site_stayed(&self.route.id, other, at, now))
     }
 }
 

@@ -3,13 +3,15 @@
 use super::{Hop, Network, SHOWN_MS, STEADY_MS, evidence, lose_connections};
 use crate::command::{Cause, Operation, TrialResult};
 use crate::connections::{Pair, Record, Sample};
+use crate::evidence::Evidence;
 use crate::fixture::{route, tunnel};
 use crate::flow::{Flow, WayBack};
 use crate::forwarded::{Packet, Sender, Stage, TICK_MS};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, PathId};
 use crate::plan::tests::trials::{acts, drain, result};
 use crate::policy::ForwardedProbes;
 use crate::rules::proves;
+use crate::verdict::route::SITE_FOLLOWS_MS;
 use std::sync::Arc;
 
 fn without_host() -> Network {
@@ -17,6 +19,24 @@ fn without_host() -> Network {
     Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = Some(ForwardedProbes::default());
     assert_eq!(network.run(STEADY_MS, |_| false), []);
     network
+}
+
+fn cut_and_repair(network: &mut Network) {
+    network.is_first_tunnel_cut = true;
+    network.run(500, |_| false);
+    assert_eq!(network.cluster.path_of(1), tunnel(2));
+    network.is_first_tunnel_cut = false;
+}
+
+/// The users of the first route get no replies on the second tunnel.
+fn without_replies(mut evidence: Evidence) -> Evidence {
+    lose_connections(&mut evidence);
+    evidence.node(2).connections = std::mem::take(&mut evidence.node(1).connections);
+    evidence
+}
+
+fn action_without_replies(network: &Network) -> Option<(PathId, Cause)> {
+    network.cluster.action_for(1, &without_replies(network.seen(&network.cluster)))
 }
 
 #[test]
@@ -27,10 +47,37 @@ fn a_route_returns_early_to_a_signalled_site_only_if_its_users_get_no_replies() 
     network.is_first_tunnel_cut = false;
     assert_eq!(network.run(2 * SHOWN_MS, |_| false), []);
 
-    let mut failing = network.seen(&network.cluster);
-    lose_connections(&mut failing);
-    failing.node(2).connections = std::mem::take(&mut failing.node(1).connections);
-    assert_eq!(network.cluster.action_for(1, &failing), Some((tunnel(1), Cause::Failback)));
+    assert_eq!(action_without_replies(&network), Some((tunnel(1), Cause::Failback)));
+}
+
+#[test]
+fn a_signalled_site_gets_its_time_to_follow() {
+    let mut network = without_host();
+    cut_and_repair(&mut network);
+
+    assert_eq!(network.run(SITE_FOLLOWS_MS - 1_000, |_| false), []);
+    assert_eq!(action_without_replies(&network), None);
+}
+
+#[test]
+fn a_freeze_does_not_keep_a_route_from_a_site_that_ignores_the_signal() {
+    proves("choose.rejoins-replies");
+    let mut network = without_host();
+    let mut was_frozen = false;
+
+    for cut in 1..=5 {
+        cut_and_repair(&mut network);
+        network.run(2 * SHOWN_MS, |_| false);
+        assert_eq!(action_without_replies(&network), Some((tunnel(1), Cause::Failback)), "cut {cut}");
+
+        let mut cluster = network.cluster.clone();
+        was_frozen = cluster.state.frozen_until(&route(1), cluster.state.log_now()).is_some();
+        acts(&mut cluster, |cluster| without_replies(network.seen(cluster)));
+        network.cluster = cluster;
+        network.run(1_000, |_| false);
+        assert_eq!(network.cluster.path_of(1), tunnel(1), "cut {cut}");
+    }
+    assert!(was_frozen);
 }
 
 #[test]
