@@ -782,7 +782,11 @@ pub const PLANTED: &[Planted] = &[
         )
     },
     bug("flows-unsaid", "traffic that flows is called `unknown`", &[Guard(Bug::FlowsUnsaid)], 3),
-    bug("stops-unsaid", "traffic that has stopped is called `unknown`", &[Guard(Bug::StopsUnsaid)], 10),
+    // Only an outage that no move can end lasts long enough. This event cuts all tunnels.
+    with_second_event(
+        "receiver-refuses",
+        bug("stops-unsaid", "traffic that has stopped is called `unknown`", &[Guard(Bug::StopsUnsaid)], 10),
+    ),
     bug(
         "arrivals-forgotten",
         "behind a limit on pings, a busy line looks cut between two readings of its counters",
