@@ -37,7 +37,7 @@ const DOUBT: u32 = 4;
 const RISE: u32 = 5;
 
 /// The round trip of a line without a flaw.
-const ROUND_TRIP_MS: u64 = 20;
+pub(super) const ROUND_TRIP_MS: u64 = 20;
 
 struct State {
     probe: Probe,

@@ -6,6 +6,7 @@ use crate::cluster::invariants::l2::explain;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::nemesis::until;
 use crate::cluster::policy::GATEWAYS;
+use crate::cluster::prober::ROUND_TRIP_MS;
 use crate::cluster::sites::can_tell_router;
 use crate::cluster::truth::{Flaw, number_of};
 use arbiter_core::command::Cause;
@@ -18,6 +19,10 @@ const FOUND_WITHIN_MS: u64 = 20_000;
 
 /// The lower its limit on loss, the more answers a degraded link needs to be good again: a minute at 2 %.
 const FOUND_GOOD_AT_1_PERMILLE_MS: u64 = 1_200_000;
+
+const fn slowed_to(round_trip_ms: u64) -> Flaw {
+    Flaw { loses_permille: 0, delays_ms: round_trip_ms.saturating_sub(ROUND_TRIP_MS) }
+}
 
 impl Scene {
     /// A route whose lines are measured, and their limits.
@@ -93,6 +98,20 @@ impl Scene {
         }
     }
 
+    /// The line in use is a tenth beyond the limit, and the others are a tenth within it. That is not worth a move.
+    async fn straddle(&self, route: &Route, limit_ms: u64) -> Option<()> {
+        let used = self.gateway_of(route)?;
+        for &other in self.sim.gateways().iter().filter(|other| **other != used) {
+            self.spoil(other, route, slowed_to(limit_ms * 9 / 10));
+        }
+        wait(FOUND_WITHIN_MS).await;
+
+        self.spoil(used, route, slowed_to(limit_ms * 11 / 10));
+        self.nothing_moves().await;
+        self.mend_lines(route).await;
+        Some(())
+    }
+
     /// Mends both lines. Without other faults, waits until the nodes have seen that.
     async fn mend_lines(&self, route: &Route) {
         self.sim
@@ -132,7 +151,7 @@ pub async fn one_is_bad(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// All lines turn equally bad, one a little before the others.
+/// All lines turn equally bad, one a little before the others. Without other faults, they then turn almost equally slow.
 pub async fn both_are_bad(mut scene: Scene) -> Option<()> {
     let (route, limits) = scene.measured_route()?;
     let (node, flaw) = (scene.random.pick(scene.sim.gateways())?, scene.beyond(limits)?);
@@ -145,6 +164,11 @@ pub async fn both_are_bad(mut scene: Scene) -> Option<()> {
     scene.nothing_moves().await;
     scene.is_told_truly(&route).await;
     scene.mend_lines(&route).await;
+    if scene.is_alone()
+        && let Some(limit_ms) = limits.max_round_trip_ms
+    {
+        scene.straddle(&route, limit_ms).await?;
+    }
     Some(())
 }
 
