@@ -24,7 +24,7 @@ OUTAGE_FAULTS = {
 }
 # The scoreboard plays these drains at each kind of site. Other cases of the office show that real probes detect their faults.
 OFFICE_CASES_ON_SCOREBOARD = ["drains-subnet", "drains-syns", "drains-large", "drains-return-route"]
-PLANTED_PARTS = 4
+PLANTED_PARTS = 8
 FRESH_SEED_PARTS = 10
 MODEL_PARTS = 3
 # With fewer, a campaign does not check that the faults of an everyday network have had an effect.
@@ -174,7 +174,7 @@ def planted_bugs(part: int) -> Step:
 
 
 def virtual_time() -> Lane:
-    """None needs more than 20 minutes, so each keeps its limit with a third of the processors."""
+    """None needs more than 30 minutes, so each keeps its limit with half of the processors."""
     lives = "--routes 4 --trouble 60 --nemesis life --nemesis cut-leader --nemesis tunnel-down"
     planted = [planted_bugs(part + 1) for part in range(PLANTED_PARTS)]
     stored = quick.replay("stored-whole", sorted(set(quick.STORED) - set(quick.stored_sample())))
