@@ -19,7 +19,7 @@ MANUAL = "scripts/lab --built manual"
 # In five minutes each kind of fault is injected once. With this seed, all or nearly all of them have an effect.
 PARTITION = (
     "scripts/partition-test --built --json --pace patient --any-coverage --minutes 5 --seed 3"
-    " --old-minutes 0.4 --old keepalived-best --old-nemesis bridge"
+    " --old-minutes 0.4 --old keepalived-best"
 )
 
 # The first seeds find these.

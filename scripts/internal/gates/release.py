@@ -129,13 +129,11 @@ def clients_and_templates(machine: Needs) -> Lane:
 
 def lab() -> Lane:
     run = "scripts/lab --built run"
-    # Among mixed faults, the older tools do not always meet one that makes them do harm.
-    partition = "scripts/partition-test --built --pace patient --old-nemesis bridge"
     steps = [
         Step("lab-leaves-nothing", "scripts/internal/lab-cleanup-test", group="lab"),
         *(Step(f"lab-{name}", f"{run} {name}", group="scenarios") for name in SCENARIOS),
         Step("lab-one-tunnel-private", f"{run} one-tunnel --site one-tunnel-private", group="scenarios"),
-        *(Step(f"partition-{count}-nodes", f"{partition} --nodes {count}", 45) for count in (3, 5)),
+        *(Step(f"partition-{count}-nodes", f"scripts/partition-test --built --pace patient --nodes {count}", 45) for count in (3, 5)),
     ]
     return with_real_programs(ignoring(MANUAL, needing(Needs.NAMESPACES, steps)))
 

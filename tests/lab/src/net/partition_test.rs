@@ -43,8 +43,8 @@ pub(super) struct TestArgs {
     /// How many minutes to test each of the older tools; 0 leaves them out
     #[arg(long = "old-minutes", value_name = "M", default_value = "2", value_parser = seconds)]
     old_seconds: u64,
-    /// Only this kind of fault for the older tools. Can be repeated (default: as --nemesis)
-    #[arg(long, value_enum, value_name = "KIND")]
+    /// Only this kind of fault for the older tools. Can be repeated
+    #[arg(long, value_enum, value_name = "KIND", default_values_t = [Kind::Bridge])]
     old_nemesis: Vec<Kind>,
     /// An older tool. Can be repeated
     #[arg(long, value_enum, value_name = "WHO", default_values_t = [Peer::MutualPings, Peer::KeepalivedDefault])]
@@ -115,11 +115,10 @@ async fn test_all(args: &TestArgs, histories: &Path) -> anyhow::Result<Summary> 
         return Ok(Summary::of(ours, Vec::new(), !args.any_coverage));
     }
 
-    let kinds = if args.old_nemesis.is_empty() { &args.nemesis } else { &args.old_nemesis };
     let mut older = Vec::new();
     for who in args.old.iter().filter(|_| args.old_seconds > 0) {
         eprintln!("The check must find harmful actions of {}", who.name());
-        older.push(test(args, histories, *who, args.old_seconds, kinds).await?);
+        older.push(test(args, histories, *who, args.old_seconds, &args.old_nemesis).await?);
     }
     Ok(Summary::of(ours, older, !args.any_coverage))
 }
