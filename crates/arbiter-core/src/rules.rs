@@ -615,7 +615,7 @@ rules! {
     "forwarded.undoes-unknown-grace":
         "A route that has left its home path for a silent node returns if its probes or its connections show that the return traffic has not followed."
     "choose.manual-failback":
-        "With `failback = false`, only an operator brings a route back to a path that it prefers."
+        "With `failback = false`, only an operator brings a route back to a path that it prefers, unless it gets no replies where it is."
     "leave.notice-drains":
         "Routes leave a gateway whose end is announced, but only for a path that can take them."
     "drill.puts-back":

@@ -69,7 +69,7 @@ keys! {
     /// ([replacing.md](replacing.md)). Otherwise that needs `arbiterctl member replace`.
     ADMIT_REPLACEMENTS = Key::flag("admit_replacements", true);
     /// Whether a route returns by itself to a path that it prefers. Each move resets the connections that pass NAT, so `false` leaves the
-    /// time for that to you: `arbiterctl switchover`. Failovers go on.
+    /// time for that to you: `arbiterctl switchover`. Failovers go on, and a route without replies returns.
     FAILBACK = Key::flag("failback", true);
     /// One tunnel for the whole site: each route that lists this path prefers it to its other tunnels. Each `[[site]]` prefers the same
     /// gateway ([return-path.md](return-path.md#a-route-for-each-subnet)).

@@ -328,7 +328,8 @@ impl<'a> Case<'a> {
     }
 
     fn failback(&self, longest_ms: u64) -> Result<(), String> {
-        require(!self.observed.policy.manual_failback, || "the policy forbids failbacks".to_owned())?;
+        let is_allowed = !self.observed.policy.manual_failback || self.is_stranded();
+        require(is_allowed, || "the policy forbids failbacks".to_owned())?;
         let from = self.moves()?;
         let listed = |path: &Path| self.route.paths.iter().position(|id| *id == path.id);
         // The path of the followed cluster has priority over all others.
@@ -345,6 +346,12 @@ impl<'a> Case<'a> {
             matches!(assigned.cause, Some(Cause::Failover | Cause::UnknownGrace | Cause::Drain))
                 && self.observed.replies_take(&self.to.id, assigned)
         })
+    }
+
+    /// Whether the route has had to leave, and gets no replies where it is.
+    fn is_stranded(&self) -> bool {
+        self.rejoins_replies()
+            && self.assigned.is_some_and(|assigned| self.observed.is_without_replies(assigned))
     }
 
     /// Whether the site answers through the new path already.

@@ -77,9 +77,12 @@ impl<'a> Observed<'a> {
 
     /// Whether forwarded probes get their replies through `other`, or they or the users get none where they are.
     pub fn replies_take(&self, other: &PathId, assigned: &Assignment) -> bool {
-        self.delivers_replies(other)
-            || self.misses_all_replies(&assigned.path)
-            || self.users_lack_replies(assigned)
+        self.delivers_replies(other) || self.is_without_replies(assigned)
+    }
+
+    /// Whether the forwarded probes or the users get no replies where the route is.
+    pub fn is_without_replies(&self, assigned: &Assignment) -> bool {
+        self.misses_all_replies(&assigned.path) || self.users_lack_replies(assigned)
     }
 
     /// Whether the trial of this assignment has failed, and came from `back`.

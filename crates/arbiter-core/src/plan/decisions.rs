@@ -218,7 +218,7 @@ impl Plan {
     }
 
     /// Whether the probes or the users of a route get no replies on the path that it uses.
-    fn lacks_replies(&self, route: &RouteId, used: &PathId) -> bool {
+    pub(crate) fn lacks_replies(&self, route: &RouteId, used: &PathId) -> bool {
         let users = self.paths.get(used).and_then(|judged| judged.assessed.connections.get(route));
         self.replies(route, used) == Some(Replies::Missing)
             || users

@@ -320,7 +320,7 @@ impl Move<'_, '_> {
 
         let is_worse = match carries {
             Some(carries) => carries && state.is_distrusted(to.path),
-            None => !to.rank.is_trusted && to.replies != Some(Replies::OfHost),
+            None => !to.rank.is_trusted && to.replies != Some(Replies::OfHost) && !self.is_new_silence(),
         };
         unless(is_worse, self.held_down())?;
 
@@ -328,6 +328,15 @@ impl Move<'_, '_> {
         let is_refuted =
             passes_pings == Some(false) || subject.has_site_come(to.judgement, here.judgement.for_ms);
         unless(left_ms > 0 && !is_refuted, Hold::Grace { left_ms })
+    }
+
+    /// Whether the route has left its node in vain before, and that has been heard since. This time, the gateway may be dead.
+    fn is_new_silence(&self) -> bool {
+        self.subject.assignment().is_some_and(|last| {
+            let has_undone_unknown_grace = last.cause == Some(Cause::TakenBack) && last.trial.is_none();
+            has_undone_unknown_grace
+                && self.here.judgement.for_ms < self.subject.situation.now.since_ms(last.since)
+        })
     }
 
     /// What each move waits for that nothing forces.
@@ -454,7 +463,12 @@ impl Move<'_, '_> {
 
     /// No hold-down delays this.
     fn rejoin(&self) -> Waits {
-        self.may_fail_back()?;
+        let Subject { plan, route, .. } = self.subject;
+        match self.may_fail_back() {
+            // That setting spares connections, and a route without replies has none.
+            Err(Hold::ManualFailback) if plan.lacks_replies(&route.id, self.here.id()) => {}
+            waits => waits?,
+        }
         self.is_open()?;
         let is_lost_meanwhile = self.subject.group.site == Site::Untold && self.here.replies.is_some();
         self.recovery(if is_lost_meanwhile { 0 } else { self.wait_ms().min(BACK_MS) })?;

@@ -174,6 +174,7 @@ impl Network {
     pub fn measure(&mut self, drops: &impl Fn(&Hop) -> bool) {
         self.now = self.now.plus_ms(TICK_MS);
         self.cluster.after(TICK_MS);
+        self.silent_node = self.silent_node.map(|(node, for_ms)| (node, for_ms + TICK_MS));
         self.own_pings[0] += 10;
         self.own_pings[1] += if self.loses_own_pings { 1 } else { 10 };
 

@@ -1,6 +1,7 @@
 //! Routes whose gateway forwards, while its node is silent.
 
 use super::*;
+use crate::plan::tests::trials::answered;
 
 #[test]
 fn a_route_stays_with_a_silent_node_only_while_a_living_host_answers_through_it() {
@@ -35,6 +36,22 @@ fn a_dead_host_moves_such_a_route_only_after_unknown_grace_and_until_it_returns(
     assert_eq!(network.run(2 * STEADY_MS, is_dead), [Cause::UnknownGrace; 2]);
     assert_eq!(network.run(SHOWN_MS, stays_at_home), [Cause::TakenBack; 2]);
     assert_eq!(network.run(STEADY_MS, stays_at_home), []);
+}
+
+#[test]
+fn a_move_that_was_in_vain_does_not_delay_the_one_in_the_next_silence() {
+    let mut network = with_silent_home(Network::with(speak_bgp));
+    assert_eq!(network.run(2 * SHOWN_MS, stays_at_home).last(), Some(&Cause::TakenBack));
+
+    let mut cluster = network.cluster;
+    let policy = Arc::make_mut(&mut cluster.state.policy);
+    policy.forwarded_probes = None;
+    policy.timing.unknown_grace_ms = 2_000;
+    assert!(cluster.state.is_held_down(&tunnel(2), cluster.state.log_at(cluster.elapsed_ms)));
+
+    let after_silence = |for_ms| cluster.action_for(1, &answered(&cluster).silent(1, for_ms));
+    assert_eq!(after_silence(2 * STEADY_MS), None);
+    assert_eq!(after_silence(5_000), Some((tunnel(2), Cause::UnknownGrace)));
 }
 
 #[test]

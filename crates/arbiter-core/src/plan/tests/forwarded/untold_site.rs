@@ -49,6 +49,18 @@ fn it_waits_if_the_replies_have_followed_or_get_back_anyway() {
 }
 
 #[test]
+fn without_failbacks_a_route_returns_only_if_it_gets_no_replies() {
+    proves("choose.manual-failback");
+    for (has_firewalls, expected) in [(true, vec![Cause::Failback; 3]), (false, Vec::new())] {
+        let mut network = Network { has_firewalls, ..with_static_return_routes() };
+        Arc::make_mut(&mut network.cluster.state.policy).manual_failback = true;
+        network.run(SHOWN_MS, |_| false);
+
+        assert_eq!(after_a_cut(network).run(STEADY_MS, |_| false), expected, "{has_firewalls}");
+    }
+}
+
+#[test]
 fn the_rules_of_the_last_release_refuse_the_early_return() {
     let mut network = after_a_cut(with_static_return_routes());
     network.cluster.state.note_black_hole(&tunnel(1));
