@@ -41,6 +41,7 @@ pub(crate) async fn at_rest(run: &Run, measurements: &mut Measurements) -> anyho
     few.until_healthy().await?;
     many.until_healthy().await?;
     // What follows the start is no part of the rest.
+    until_claimed(&many, route_count(run)).await?;
     sleep(run.window() / 4).await;
     // The metrics of many routes are much work, so they are read outside of the measured time.
     let plans = many.metric(LEADER, PLANS).await?;
@@ -57,6 +58,27 @@ pub(crate) async fn at_rest(run: &Run, measurements: &mut Measurements) -> anyho
     few.end().await;
     many.end().await;
     Ok(())
+}
+
+/// A new cluster writes its claim into each route table, at the pace that EC2 allows.
+async fn until_claimed(cluster: &Cluster, tables: usize) -> anyhow::Result<()> {
+    let needed = f64::from(u32::try_from(tables)?) / REFILL_PER_SECOND;
+    let deadline = Instant::now() + Duration::from_secs_f64(10.0 + needed * GIVE_UP_AFTER);
+    eprintln!("bench: waiting about {needed:.0} s until {tables} route tables are claimed");
+
+    loop {
+        let writes = cluster.ec2.calls().tag_writes_since(0);
+        anyhow::ensure!(writes.complete, "the call log is not complete");
+        let claimed = changed(&writes.calls, "ResourceId.1").len();
+        if claimed >= tables {
+            return Ok(());
+        }
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "only {claimed} of {tables} route tables were claimed in time"
+        );
+        sleep(Duration::from_secs(1)).await;
+    }
 }
 
 pub(crate) async fn moving(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
@@ -122,6 +144,11 @@ async fn fail_over(
 
 /// The tables whose route was replaced.
 fn moved(calls: &[CallRecord]) -> BTreeSet<&str> {
+    changed(calls, "RouteTableId")
+}
+
+/// What this parameter names in the calls that have taken effect.
+fn changed<'a>(calls: &'a [CallRecord], parameter: &str) -> BTreeSet<&'a str> {
     let done = calls.iter().filter(|call| call.outcome == Outcome::Ok && call.applied_ms.is_some());
-    done.filter_map(|call| call.param("RouteTableId")).collect()
+    done.filter_map(|call| call.param(parameter)).collect()
 }
