@@ -27,6 +27,9 @@ const GIVE_UP_AFTER: f64 = 3.0;
 /// The failover is measured until so many routes have moved: half a minute, where all of them need three.
 const MEASURED_MOVES: usize = 200;
 
+/// Most of the cost comes with the read of the tables, every ten seconds. So one window has too few samples of it.
+const WINDOWS_AT_REST: u32 = 3;
+
 const fn route_count(run: &Run) -> usize {
     if run.quick { 60 } else { routes::MANY }
 }
@@ -47,7 +50,7 @@ pub(crate) async fn at_rest(run: &Run, measurements: &mut Measurements) -> anyho
     let plans = many.metric(LEADER, PLANS).await?;
     let (start, calls) = (Instant::now(), many.ec2.calls().last_seq());
     let (of_few, of_many) = (Stopwatch::start(few.pid(LEADER)?)?, Stopwatch::start(many.pid(LEADER)?)?);
-    sleep(run.window()).await;
+    sleep(run.window() * WINDOWS_AT_REST).await;
     let (of_few, of_many) = (of_few.percent()?, of_many.percent()?);
     let (elapsed, calls) = (start.elapsed().as_secs_f64(), many.ec2.calls().last_seq() - calls);
     let plans = many.metric(LEADER, PLANS).await? - plans;
