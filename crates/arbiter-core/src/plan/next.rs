@@ -325,7 +325,7 @@ pub(super) fn kept_away(state: &ClusterState, plan: &Plan, route: &Route, home: 
     let is_pinned = state.overrides.pins.contains_key(id);
     if state.policy.manual_failback && !is_pinned {
         return Some(format!(
-            "the policy has `failback = false`. To move it home: `arbiterctl switchover {id} {home}`"
+            "the policy has `failback = false`, so it returns only if it gets no replies. To move it home: `arbiterctl switchover {id} {home}`"
         ));
     }
     if plan.groups.site(id) == Some(Site::BehindNat) && !is_pinned {

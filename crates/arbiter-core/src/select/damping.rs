@@ -464,11 +464,7 @@ impl Move<'_, '_> {
     /// No hold-down delays this.
     fn rejoin(&self) -> Waits {
         let Subject { plan, route, .. } = self.subject;
-        match self.may_fail_back() {
-            // That setting spares connections, and a route without replies has none.
-            Err(Hold::ManualFailback) if plan.lacks_replies(&route.id, self.here.id()) => {}
-            waits => waits?,
-        }
+        self.may_fail_back(plan.lacks_replies(&route.id, self.here.id()))?;
         self.is_open()?;
         let is_lost_meanwhile = self.subject.group.site == Site::Untold && self.here.replies.is_some();
         self.recovery(if is_lost_meanwhile { 0 } else { self.wait_ms().min(BACK_MS) })?;
@@ -476,7 +472,7 @@ impl Move<'_, '_> {
     }
 
     fn fail_back(&self) -> Waits {
-        self.may_fail_back()?;
+        self.may_fail_back(false)?;
         self.planned()?;
         self.recovery(self.wait_ms())?;
         self.keeps_replies()?;
@@ -489,10 +485,11 @@ impl Move<'_, '_> {
         unless(self.subject.awaits_trial(), Hold::OnTrial)
     }
 
-    fn may_fail_back(&self) -> Waits {
+    /// `failback = false` spares connections, and a route that lacks replies has none.
+    fn may_fail_back(&self, lacks_replies: bool) -> Waits {
         let Subject { situation, route, group, .. } = self.subject;
         unless(route.address().is_some(), Hold::Address)?;
-        unless(situation.state.policy.manual_failback, Hold::ManualFailback)?;
+        unless(situation.state.policy.manual_failback && !lacks_replies, Hold::ManualFailback)?;
         unless(group.site == Site::BehindNat, Hold::BehindNat)
     }
 

@@ -61,6 +61,25 @@ fn without_failbacks_a_route_returns_only_if_it_gets_no_replies() {
 }
 
 #[test]
+fn without_failbacks_the_check_accepts_no_return_after_the_replies_have_followed() {
+    proves("choose.manual-failback");
+    for (site_uses, is_last_release, is_accepted) in [(1, false, true), (2, false, false), (1, true, false)] {
+        let mut network = with_static_return_routes();
+        Arc::make_mut(&mut network.cluster.state.policy).manual_failback = true;
+        network.run(SHOWN_MS, |_| false);
+        let mut network = Network { preferred: Some(site_uses), ..after_a_cut(network) };
+        network.measure_for(STEADY_MS, |_| false);
+
+        let seen = network.seen(&network.cluster);
+        if is_last_release {
+            network.cluster.state.rules_version = LAST_RELEASED_RULES;
+        }
+        let answer = network.cluster.intends(set(1, Some(eni(2)), 1), Cause::Failback, &seen);
+        assert_eq!(answer.is_ok(), is_accepted, "{site_uses}, {is_last_release}: {answer:?}");
+    }
+}
+
+#[test]
 fn the_rules_of_the_last_release_refuse_the_early_return() {
     let mut network = after_a_cut(with_static_return_routes());
     network.cluster.state.note_black_hole(&tunnel(1));
