@@ -49,6 +49,7 @@ impl NextFailure {
             .into_iter()
             .chain(untold_routes(snapshot))
             .chain(staying_sites(snapshot))
+            .chain(undrilled_bgp(snapshot))
             .chain(untested_standbys(snapshot))
             .chain(former_black_holes(snapshot))
             .collect();
@@ -115,6 +116,14 @@ fn staying_sites(snapshot: &Snapshot) -> impl Iterator<Item = String> {
         }
     };
     state.reactions.iter().filter_map(doubt).take(NAMED)
+}
+
+fn undrilled_bgp(snapshot: &Snapshot) -> Option<String> {
+    let paths = snapshot.undrilled_bgp_paths();
+    (!paths.is_empty()).then(|| {
+        let paths = name_list(paths.into_keys().map(PathId::as_str), NAMED);
+        format!("no drill has shown that BGP takes the site's replies off {paths}")
+    })
 }
 
 fn untested_standbys(snapshot: &Snapshot) -> impl Iterator<Item = String> {

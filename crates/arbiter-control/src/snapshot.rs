@@ -12,7 +12,7 @@ use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::{self, FlowInputs, Flows, Seen, Watch};
 use arbiter_core::health::{Alarm, Code};
-use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, ResourceId, RouteId};
+use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, PathId, ProbeId, ResourceId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Lack, Plan, Preview, Situation};
 use arbiter_core::policy::{Path, Policy, Probe, ProbeKind, Route, Subject};
@@ -150,6 +150,28 @@ impl Snapshot {
             })
         });
         seen.collect()
+    }
+
+    /// The paths in use whose site has BGP, and was never seen to follow it, each with a route for a drill. No probe can show that: the
+    /// routers reply only through the best path, and a filter may drop the routes of the others.
+    pub fn undrilled_bgp_paths(&self) -> BTreeMap<&PathId, &RouteId> {
+        let (state, groups) = (&self.state, &self.plan.groups);
+        let is_undrilled = |path: &PathId| {
+            state.policy.bgp_session(path).is_some()
+                && state.reactions.get(path).is_none_or(|known| known.to_move.is_none())
+        };
+
+        let mut paths = BTreeMap::new();
+        for route in &state.policy.routes {
+            let used = state.assignments.get(&route.id).map(|assignment| &assignment.path);
+            if let Some(home) = route.paths.first().filter(|home| used == Some(home) && is_undrilled(home))
+                && groups.has_choice(&state.policy, route)
+                && !groups.is_untold(&route.id)
+            {
+                paths.entry(home).or_insert(&route.id);
+            }
+        }
+        paths
     }
 
     /// The newest report of a node, with its age.

@@ -27,7 +27,12 @@ pub fn advice(snapshot: &Snapshot, drill: &Drill) -> Option<String> {
 
 /// For each path in use on which the site has not followed, or is not known to: the step.
 pub fn unproved_return_paths(snapshot: &Snapshot) -> BTreeMap<&PathId, String> {
-    let mut steps = BTreeMap::new();
+    let drill = |route| {
+        format!("find out whether the routers accept the gateways' routes: `arbiterctl drill {route}`")
+    };
+    let mut steps: BTreeMap<&PathId, String> =
+        snapshot.undrilled_bgp_paths().into_iter().map(|(path, route)| (path, drill(route))).collect();
+
     for (route, assignment) in &snapshot.state.assignments {
         if !steps.contains_key(&assignment.path) {
             steps.extend(next_step(snapshot, route, &assignment.path).map(|step| (&assignment.path, step)));

@@ -407,6 +407,35 @@ fn no_failover_is_promised_while_the_probes_of_the_standby_have_no_result() {
 }
 
 #[test]
+fn with_bgp_a_failover_is_promised_only_after_a_drill_of_each_path() {
+    use arbiter_control::next_failure::NextFailure;
+    use arbiter_core::ids::PathId;
+    use arbiter_core::policy::{Bgp, Probe, ProbeKind, Subject};
+    use arbiter_core::site_signal::{Reaction, Reactions};
+
+    let mut snapshot = canned::well_and_measured();
+    let policy = Arc::make_mut(&mut Arc::make_mut(&mut snapshot.state).policy);
+    policy.bgp = Some(Bgp { asn: 64_512, peer_asn: 65_000, networks: Vec::new(), secret: None });
+    let pings = policy.probes.iter().filter(|probe| matches!(probe.subject, Subject::Path(_)));
+    let sessions: Vec<_> =
+        pings.map(|ping| Probe { kind: ProbeKind::Bgp { peer_asn: None }, ..ping.clone() }).collect();
+    policy.probes.extend(sessions);
+
+    for (path, route) in [("tunnel-1", "private-1"), ("tunnel-2", "private-2")] {
+        let next = NextFailure::among(&snapshot, 3, 3);
+        assert_eq!(next.is_survived, None);
+        assert!(next.description.contains(&format!("the site's replies off {path}")), "{}", next.description);
+        let steps = arbiter_maintenance::drill::unproved_return_paths(&snapshot);
+        assert!(steps[&PathId::from(path)].ends_with(&format!("`arbiterctl drill {route}`")), "{steps:?}");
+
+        let followed =
+            Reactions { to_move: Some(Reaction::Follows { after_ms: 200 }), to_withheld_pings: None };
+        Arc::make_mut(&mut snapshot.state).reactions.insert(path.into(), followed);
+    }
+    assert_eq!(NextFailure::among(&snapshot, 3, 3).is_survived, Some(true));
+}
+
+#[test]
 fn a_held_down_standby_is_a_doubt_and_no_certain_outage() {
     use arbiter_control::next_failure::NextFailure;
     use arbiter_core::state::{HoldDown, Reason};
